@@ -233,7 +233,7 @@ async fn submit_images(
         let registry = registry.with_deadline(session.timeout_or(timeouts::RELEASE_LOG_SECONDS));
         let (verdict, submitted) =
             submit_to_release_logs(&registry, &policy, &trusts, (image, &votes_from), &keys).await?;
-        to_refusal_error(&verdict).map_or(Ok(submitted.anchored), Err)
+        to_refusal_error(&verdict).map_or(Ok(submitted.logged_releases), Err)
     };
 
     let mut combined = report::AnchorReport::default();
@@ -251,7 +251,7 @@ async fn submit_images(
             }
         })?;
         combined.notes.extend(logged.iter().flat_map(|release| release.notes.clone()));
-        combined.anchored.extend(logged);
+        combined.logged_releases.extend(logged);
     }
 
     let notes = combined.notes.clone();

@@ -71,7 +71,7 @@ pub(crate) async fn inspect_image(
     };
 
     let root = if media_type::is_index(&raw.media_type) {
-        let (mut root, evidence) = match ImageIndex::parse(raw.bytes) {
+        let (mut root, bundles) = match ImageIndex::parse(raw.bytes) {
             Err(error) => (
                 ManifestNode { problem: Some(error.to_string()), ..empty_manifest_node(descriptor) },
                 Vec::new(),
@@ -95,7 +95,7 @@ pub(crate) async fn inspect_image(
                 (root, inspector.check_bundles(collected))
             }
         };
-        root.evidence = evidence;
+        root.bundles = bundles;
         root
     } else {
         let (read, collected) = try_join(inspector.read_manifest_content(raw), collected).await?;
@@ -126,7 +126,7 @@ fn empty_manifest_node(descriptor: Descriptor) -> ManifestNode {
         image: None,
         problem: None,
         children: Vec::new(),
-        evidence: Vec::new(),
+        bundles: Vec::new(),
         others: Vec::new(),
     }
 }
@@ -181,7 +181,7 @@ impl ImageInspector<'_> {
             image,
             problem,
             others,
-            evidence: self.check_bundles(collected),
+            bundles: self.check_bundles(collected),
             ..empty_manifest_node(descriptor)
         }
     }
@@ -309,7 +309,7 @@ impl ImageInspector<'_> {
             bundle: skipped.digest,
             statement: None,
             statement_digest: None,
-            standing: BundleVerification::Rejected { reason: skipped.reason, detail: skipped.detail },
+            verification: BundleVerification::Rejected { reason: skipped.reason, detail: skipped.detail },
         }));
         inspected
     }
@@ -324,7 +324,7 @@ impl ImageInspector<'_> {
             bundle: rejection.bundle,
             statement,
             statement_digest,
-            standing: BundleVerification::Rejected { reason: rejection.reason, detail: rejection.detail },
+            verification: BundleVerification::Rejected { reason: rejection.reason, detail: rejection.detail },
         };
         let Some((policy, trusts)) = self.policy_and_trusts else {
             return match parsed {
@@ -332,7 +332,7 @@ impl ImageInspector<'_> {
                     bundle,
                     statement,
                     statement_digest,
-                    standing: BundleVerification::Unverified,
+                    verification: BundleVerification::Unverified,
                 },
                 Err(why) => rejected(BundleRejection::from_unreadable_bytes(bytes, why), None),
             };
@@ -350,7 +350,7 @@ impl ImageInspector<'_> {
             bundle,
             statement,
             statement_digest: Some(statement_digest),
-            standing: BundleVerification::Proven { builder, time },
+            verification: BundleVerification::Proven { builder, time },
         }
     }
 }

@@ -356,7 +356,7 @@ pub(super) async fn attach_bundle(
 pub(super) fn report_attachment(attached: BundleAttachment) -> AttachedBundleReport {
     AttachedBundleReport {
         manifest: attached.manifest,
-        place: match attached.place {
+        location: match attached.place {
             BundleLocation::Referrers => "referrers".to_owned(),
             BundleLocation::Tag(tag) => tag.to_string(),
         },

@@ -1,4 +1,14 @@
 //! The result of `anchor`, and the release logs in other reports.
+//!
+//! Suppose that a run writes the third release of a log:
+//!
+//! | type | content | in the example |
+//! |---|---|---|
+//! | [`ReleaseLogEntry`] | the position that witnesses confirm, which `verify` also reports | index 2, size 3 |
+//! | [`LoggedReleaseReport`] | that entry, what this run did, and the proof | `Added` |
+//! | `LoggedReleaseJson` | the entry and the action, as `promote` prints them; `anchor` adds the proof | `"action": "added"` |
+//!
+//! A dry run has the action `Planned`. Its entry has no position yet, so JSON has null there.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -23,20 +33,17 @@ const MAX_SHOWN_RELEASES: usize = 10;
 /// The result of `anchor`.
 #[derive(Debug, Default)]
 pub struct AnchorReport {
-    /// The logs.
+    /// The state of each log. The text only has it if `logged_releases` is empty.
     pub logs: Vec<ReleaseLogStatus>,
-    /// The releases that were written.
-    pub anchored: Vec<LoggedReleaseReport>,
-    /// Further notes.
+    /// The releases of this run. Each appears once for each log.
+    pub logged_releases: Vec<LoggedReleaseReport>,
     pub notes: Vec<String>,
 }
 
-/// A release in a release log.
+/// A release in one release log, after a run has added it or found it there.
 #[derive(Debug, Clone)]
 pub struct LoggedReleaseReport {
-    /// The entry of the release.
-    pub held: ReleaseLogEntry,
-    /// The action.
+    pub entry: ReleaseLogEntry,
     pub action: ReleaseLogAction,
     /// The proof of inclusion, if there is one.
     pub proof: Option<String>,
@@ -44,7 +51,7 @@ pub struct LoggedReleaseReport {
     pub notes: Vec<String>,
 }
 
-/// The action on a release log.
+/// What a run did to a release log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReleaseLogAction {
     /// The release was added.
@@ -62,14 +69,13 @@ pub enum ReleaseLogAction {
 pub struct ReleaseLogStatus {
     /// The name of the log.
     pub log: String,
-    /// The place of the log in the registry.
-    pub place: Reference,
+    /// Where the registry stores the log.
+    pub location: Reference,
     /// The time at which enough witnesses had signed the log.
-    pub seen: Option<Timestamp>,
+    pub witnessed_at: Option<Timestamp>,
     /// Whether that time is too long ago to determine the newest release.
     pub is_stale: bool,
-    /// Each witness, and the time of its signature.
-    pub witnesses: Vec<(String, Option<Timestamp>)>,
+    pub witnesses: Vec<WitnessStatus>,
     /// The number of releases that are old enough to determine tags.
     pub settled: usize,
     /// All releases in the order of the log, each with its repository if the policy names it.
@@ -89,8 +95,10 @@ impl ReleaseLogAction {
 }
 
 /// The entry of a release, with the time of the witnesses' signatures.
-pub(crate) fn describe_log_entry(ReleaseLogEntry { log, index, size, seen }: &ReleaseLogEntry) -> String {
-    format!("release log {}: entry {index} of {size}, witnessed {seen}", to_printable_line(log))
+pub(crate) fn describe_log_entry(
+    ReleaseLogEntry { log, index, size, witnessed_at }: &ReleaseLogEntry,
+) -> String {
+    format!("release log {}: entry {index} of {size}, witnessed {witnessed_at}", to_printable_line(log))
 }
 
 impl LoggedReleaseReport {
@@ -98,23 +106,23 @@ impl LoggedReleaseReport {
     pub(crate) fn format_line(&self) -> String {
         match self.action {
             ReleaseLogAction::Planned => {
-                format!("- release log {}: the release would be added", to_printable_line(&self.held.log))
+                format!("- release log {}: the release would be added", to_printable_line(&self.entry.log))
             }
-            ReleaseLogAction::Already => format!("= {}", describe_log_entry(&self.held)),
+            ReleaseLogAction::Already => format!("= {}", describe_log_entry(&self.entry)),
             ReleaseLogAction::Added | ReleaseLogAction::Renewed => {
-                format!("✓ {}", describe_log_entry(&self.held))
+                format!("✓ {}", describe_log_entry(&self.entry))
             }
         }
     }
 
     /// The release as JSON. A planned entry has no position yet.
     pub(crate) fn to_json(&self) -> LoggedReleaseJson {
-        let written = if self.action == ReleaseLogAction::Planned { None } else { Some(&self.held) };
+        let written = if self.action == ReleaseLogAction::Planned { None } else { Some(&self.entry) };
         LoggedReleaseJson {
-            log: self.held.log.clone(),
-            index: written.map(|held| held.index),
-            size: written.map(|held| held.size),
-            seen: written.map(|held| held.seen.to_string()),
+            log: self.entry.log.clone(),
+            index: written.map(|entry| entry.index),
+            size: written.map(|entry| entry.size),
+            witnessed_at: written.map(|entry| entry.witnessed_at.to_string()),
             action: self.action.as_str(),
         }
     }
@@ -123,11 +131,11 @@ impl LoggedReleaseReport {
 /// The report as text.
 pub fn render_anchor_text(report: &AnchorReport) -> String {
     let mut text = String::new();
-    for anchored in &report.anchored {
-        let _ = writeln!(text, "{}", anchored.format_line());
+    for release in &report.logged_releases {
+        let _ = writeln!(text, "{}", release.format_line());
     }
 
-    if report.anchored.is_empty() {
+    if report.logged_releases.is_empty() {
         for status in &report.logs {
             render_log_status(&mut text, status);
         }
@@ -137,22 +145,23 @@ pub fn render_anchor_text(report: &AnchorReport) -> String {
 }
 
 fn render_log_status(text: &mut String, status: &ReleaseLogStatus) {
-    let ReleaseLogStatus { log, place, seen, is_stale, witnesses, settled, releases } = status;
+    let ReleaseLogStatus { log, location, witnessed_at, is_stale, witnesses, settled, releases } = status;
 
-    let seen = match seen {
-        Some(seen) if *is_stale => {
-            format!("witnessed {seen}, which is too long ago: run `quorate anchor renew`")
+    let freshness = match witnessed_at {
+        Some(witnessed_at) if *is_stale => {
+            format!("witnessed {witnessed_at}, which is too long ago: run `quorate anchor renew`")
         }
-        Some(seen) => format!("witnessed {seen}"),
+        Some(witnessed_at) => format!("witnessed {witnessed_at}"),
         None => "too few witnesses have signed it".to_owned(),
     };
-    let heading = format!("{}: {}, {seen}", to_printable_line(log), format_count(releases.len(), "release"));
+    let heading =
+        format!("{}: {}, {freshness}", to_printable_line(log), format_count(releases.len(), "release"));
     push_wrapped_line(text, "", 2, &heading);
-    let _ = writeln!(text, "  stored as {place}");
+    let _ = writeln!(text, "  stored as {location}");
 
-    for (witness, signed_at) in witnesses {
+    for WitnessStatus { name, signed_at } in witnesses {
         let signature = signed_at.map_or("has not signed".to_owned(), |time| format!("signed {time}"));
-        push_wrapped_line(text, "  ", 4, &format!("witness {} {signature}", to_printable_line(witness)));
+        push_wrapped_line(text, "  ", 4, &format!("witness {} {signature}", to_printable_line(name)));
     }
 
     for (index, (release, repository)) in releases.iter().enumerate().rev().take(MAX_SHOWN_RELEASES) {
@@ -176,7 +185,11 @@ fn render_log_status(text: &mut String, status: &ReleaseLogStatus) {
 }
 
 json_types! {
-    pub(crate) struct AnchorJson { anchored: Vec<ReleaseWithProofJson>, logs: Vec<ReleaseLogJson> }
+    pub(crate) struct AnchorJson<'a> {
+        #[serde(rename = "anchored")]
+        logged_releases: Vec<ReleaseWithProofJson>,
+        logs: Vec<ReleaseLogJson<'a>>,
+    }
     #[serde(rename = "Anchored")]
     pub(crate) struct LoggedReleaseJson {
         /// The name of the log.
@@ -185,7 +198,8 @@ json_types! {
         index: Option<u64>,
         size: Option<u64> as Minimum(1),
         /// When the last of the required witnesses signed the log with this release.
-        seen: Option<String>,
+        #[serde(rename = "seen")]
+        witnessed_at: Option<String>,
         action: &'static str as Words(&["added", "already", "renewed", "planned"]),
     }
     #[serde(rename = "Proven")]
@@ -195,18 +209,28 @@ json_types! {
         /// A C2SP tlog-proof that includes the record of the release.
         proof: Option<String>,
     }
-    struct ReleaseLogJson {
+    struct ReleaseLogJson<'a> {
         log: String,
-        place: Reference,
-        seen: Option<String>,
+        #[serde(rename = "place")]
+        location: Reference,
+        #[serde(rename = "seen")]
+        witnessed_at: Option<String>,
         /// Whether the signatures of the witnesses are too old to decide which release a tag must name.
         stale: bool,
-        witnesses: Vec<WitnessJson>,
+        witnesses: &'a [WitnessStatus],
         /// How many releases have been in the log so long that tags must follow them.
         settled: usize,
         releases: Vec<ReleaseJson>,
     }
-    struct WitnessJson { name: String, seen: Option<String> }
+    #[derive(Debug)]
+    #[serde(rename = "Witness")]
+    pub struct WitnessStatus {
+        pub name: String,
+        // `None` if the witness has not signed the current log.
+        #[serde(rename = "seen")]
+        #[cfg_attr(test, schemars(with = "Option<String>"))]
+        pub signed_at: Option<Timestamp>,
+    }
     struct ReleaseJson {
         index: usize,
         /// The Merkle root of the release's record.
@@ -229,27 +253,22 @@ json_types! {
 
 /// The JSON document of `anchor`.
 pub fn render_anchor_json(report: &AnchorReport) -> Value {
-    let anchored = report
-        .anchored
+    let logged_releases = report
+        .logged_releases
         .iter()
-        .map(|one| ReleaseWithProofJson { entry: one.to_json(), proof: one.proof.clone() });
+        .map(|release| ReleaseWithProofJson { entry: release.to_json(), proof: release.proof.clone() });
     let logs = report.logs.iter().map(to_release_log_json).collect();
 
-    to_json_document(MEDIA_TYPE, AnchorJson { anchored: anchored.collect(), logs })
+    to_json_document(MEDIA_TYPE, AnchorJson { logged_releases: logged_releases.collect(), logs })
 }
 
-fn to_release_log_json(status: &ReleaseLogStatus) -> ReleaseLogJson {
-    let witnesses = status
-        .witnesses
-        .iter()
-        .map(|(name, at)| WitnessJson { name: name.clone(), seen: to_optional_string(*at) });
-
+fn to_release_log_json(status: &ReleaseLogStatus) -> ReleaseLogJson<'_> {
     ReleaseLogJson {
         log: status.log.clone(),
-        place: status.place.clone(),
-        seen: to_optional_string(status.seen),
+        location: status.location.clone(),
+        witnessed_at: to_optional_string(status.witnessed_at),
         stale: status.is_stale,
-        witnesses: witnesses.collect(),
+        witnesses: &status.witnesses,
         settled: status.settled,
         releases: status.releases.iter().enumerate().map(to_release_json).collect(),
     }
@@ -292,7 +311,8 @@ pub struct InclusionProofReport(pub AnchorReport);
 
 impl RenderReport for InclusionProofReport {
     fn raw_output(&self) -> Option<Vec<u8>> {
-        let proofs: Vec<&str> = self.0.anchored.iter().filter_map(|one| one.proof.as_deref()).collect();
+        let proofs: Vec<&str> =
+            self.0.logged_releases.iter().filter_map(|release| release.proof.as_deref()).collect();
         Some(proofs.join("\n").into_bytes())
     }
 

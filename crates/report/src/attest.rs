@@ -83,7 +83,8 @@ pub struct AttachedBundleReport {
     /// The manifest that carries the bundle.
     pub manifest: Digest,
     /// `referrers`, or the tag of the vote.
-    pub place: String,
+    #[serde(rename = "place")]
+    pub location: String,
     /// Problems that do not affect the vote.
     pub notes: Vec<String>,
 }

@@ -64,7 +64,7 @@ pub struct AuditedImage {
     /// Whether the image would run.
     pub answer: AdmissionDecision,
     /// The reason in one line; empty for an approved image.
-    pub why: String,
+    pub detail: String,
     /// Further notes, for example that the tag has moved.
     pub notes: Vec<String>,
     /// The reference that was judged.
@@ -329,7 +329,7 @@ pub fn describe_blocked_images(audit: &AuditResult) -> Vec<String> {
         lines.push(format!("uncovered: {}: {UNCOVERED_REASON}", audit.format_uncovered_groups().join(", ")));
     }
     for image in audit.images_to_explain().filter(|image| !image.answer.is_allowed()) {
-        lines.push(format!("{}: {}: {}", image.answer.as_str(), format_image_name(image), image.why));
+        lines.push(format!("{}: {}: {}", image.answer.as_str(), format_image_name(image), image.detail));
     }
     lines
 }
@@ -391,8 +391,8 @@ fn render_explanations(text: &mut String, audit: &AuditResult) {
         if let AdmissionDecision::Refused(digest) = image.answer {
             let _ = writeln!(text, "  {digest}");
         }
-        let why = (!audit.is_approved_without_origin(image)).then_some(&image.why);
-        for line in why.into_iter().chain(&image.notes).filter(|line| !line.is_empty()) {
+        let detail = (!audit.is_approved_without_origin(image)).then_some(&image.detail);
+        for line in detail.into_iter().chain(&image.notes).filter(|line| !line.is_empty()) {
             push_wrapped_line(text, "  ", 2, &shorten_digests(&to_printable_line(line)));
         }
     }
@@ -496,7 +496,7 @@ pub fn render_audit_json(audit: &AuditResult) -> Value {
             AdmissionDecision::Met(digest) | AdmissionDecision::Refused(digest) => Some(digest),
             _ => None,
         },
-        detail: &image.why,
+        detail: &image.detail,
         notes: &image.notes,
         result: image
             .judged_name()
@@ -533,9 +533,9 @@ pub fn render_audit_markdown(audit: &AuditResult) -> String {
     }
     for image in audit.images_to_explain().filter(|image| !image.answer.is_allowed()) {
         let name = markdown::escape_markdown(&format_image_name(image));
-        let why = markdown::escape_markdown(&image.why);
+        let detail = markdown::escape_markdown(&image.detail);
         let (_, answer, _) = answer_symbol_word_color(image.answer);
-        let _ = writeln!(text, "| {name} | {answer} | {why} |");
+        let _ = writeln!(text, "| {name} | {answer} | {detail} |");
     }
 
     for gap in describe_gaps(audit) {
@@ -587,7 +587,7 @@ fn render_image_item(page: &mut HtmlWriter, audit: &AuditResult, image: &Audited
     let (symbol, word, _) = answer_symbol_word_color(image.answer);
     page.add_text(&format!("{symbol} {word} "));
     page.add_code(&format_image_name(image)).add_text(&audit.format_approved_version(image));
-    for line in std::iter::once(&image.why).chain(&image.notes).filter(|line| !line.is_empty()) {
+    for line in std::iter::once(&image.detail).chain(&image.notes).filter(|line| !line.is_empty()) {
         page.add_markup("<br>").add_sentence(line);
     }
     page.add_markup("</li>\n");

@@ -169,7 +169,14 @@ json_types! {
         applied_fixes: Vec<FixJson> as AddedLater,
     }
     #[derive(Debug, Clone)]
-    struct DifferingEntryJson { path: String, program: bool, one: String, other: String }
+    struct DifferingEntryJson {
+        path: String,
+        program: bool,
+        #[serde(rename = "one")]
+        ours: String,
+        #[serde(rename = "other")]
+        theirs: String,
+    }
     /// A line to paste, and where it goes.
     #[derive(Debug, Clone)]
     pub(crate) struct FixJson { action: &'static str as Words(quorate_diagnosis::FixAction::CODES), line: String }
@@ -184,7 +191,7 @@ impl From<&SuggestedFix> for FixJson {
 pub(crate) fn list_causes(groups: &[CauseGroup]) -> Vec<CauseJson> {
     let entry_json = |entry: &DifferingEntry| {
         let DifferingEntry { path, is_program, ours, theirs } = entry.clone();
-        DifferingEntryJson { path, program: is_program, one: ours, other: theirs }
+        DifferingEntryJson { path, program: is_program, ours, theirs }
     };
 
     let group_json = |group: &CauseGroup| CauseJson {

@@ -54,12 +54,19 @@ json_types! {
         differences: Vec<ChangeJson<'a>>,
         causes: Vec<CauseJson> as AddedLater,
     }
-    struct PairJson { one: Digest, other: Digest }
+    struct PairJson {
+        #[serde(rename = "one")]
+        ours: Digest,
+        #[serde(rename = "other")]
+        theirs: Digest,
+    }
     struct ChangeJson<'a> {
         cause: &'static str as Codes(quorate_types::reason::DifferenceCauseCode::TOPICS),
         at: &'a str,
-        one: &'a str,
-        other: &'a str,
+        #[serde(rename = "one")]
+        ours: &'a str,
+        #[serde(rename = "other")]
+        theirs: &'a str,
     }
 }
 
@@ -74,15 +81,15 @@ pub(crate) fn to_compared_json(split: &PlatformDifferences) -> ComparedJson<'_> 
     let differences = split.differences.iter().map(|found| ChangeJson {
         cause: found.cause.code(),
         at: &found.at,
-        one: &found.ours,
-        other: &found.theirs,
+        ours: &found.ours,
+        theirs: &found.theirs,
     });
 
     ComparedJson {
         platform: split.platform.to_string(),
         same: has_same_content(split),
         cause: (!split.differences.is_empty()).then(|| split.most_severe_cause().code()),
-        config_digest: PairJson { one: split.ours, other: split.theirs },
+        config_digest: PairJson { ours: split.ours, theirs: split.theirs },
         differences: differences.collect(),
         causes: list_causes(&split.causes),
     }

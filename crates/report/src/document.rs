@@ -93,7 +93,11 @@ impl<'a> VerdictDocument<'a> {
             policy: verdict.policy,
             build_lines: describe_build(verdict),
             problem: None,
-            refusals: verdict.refusals.iter().map(|one| format!("{}: {}", one.reason, one.detail)).collect(),
+            refusals: verdict
+                .refusals
+                .iter()
+                .map(|refusal| format!("{}: {}", refusal.reason, refusal.detail))
+                .collect(),
             votes: build_vote_table(verdict),
             remarks: collect_vote_remarks(verdict),
             splits: &[],
@@ -110,7 +114,7 @@ impl<'a> VerdictDocument<'a> {
         if splits.is_some_and(<[_]>::is_empty) && !is_disputed {
             notes.push("all builders that voted got this image".to_owned());
         }
-        notes.extend(verified.anchors.iter().map(describe_log_entry));
+        notes.extend(verified.log_entries.iter().map(describe_log_entry));
         notes.extend(verified.notes.iter().map(|note| format!("note: {}", note.text())));
 
         Self {
@@ -288,9 +292,11 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
     let waived = verdict
         .waived
         .iter()
-        .map(|one| format!("waived {} of {}: {}", one.statement, one.builder, one.detail));
-    let ignored =
-        verdict.ignored.iter().map(|one| format!("ignored {}: {}: {}", one.bundle, one.reason, one.detail));
+        .map(|waived| format!("waived {} of {}: {}", waived.statement, waived.builder, waived.detail));
+    let ignored = verdict
+        .ignored
+        .iter()
+        .map(|ignored| format!("ignored {}: {}: {}", ignored.bundle, ignored.reason, ignored.detail));
     let dissents = verdict.other_dissents.iter().map(describe_other_dissent);
     let needed = describe_vote_terms(verdict).map(|terms| format!("votes are needed for {terms}"));
     let texts = dissents.chain(waived).chain(ignored).chain(needed);

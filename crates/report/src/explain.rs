@@ -30,7 +30,8 @@ pub struct ExplainReport {
 
 impl ExplainReport {
     pub fn list_all() -> Self {
-        let codes = all_topics().flat_map(|topic| topic.codes.iter().map(|one| (topic.title, one)));
+        let codes =
+            all_topics().flat_map(|topic| topic.codes.iter().map(|explanation| (topic.title, explanation)));
         Self { codes: codes.collect(), lists_all_codes: true }
     }
 
@@ -116,7 +117,8 @@ mod tests {
     #[test]
     fn codes_are_unique_in_their_topic() {
         for topic in all_topics() {
-            let codes: std::collections::BTreeSet<&str> = topic.codes.iter().map(|one| one.code).collect();
+            let codes: std::collections::BTreeSet<&str> =
+                topic.codes.iter().map(|explanation| explanation.code).collect();
             assert_eq!(codes.len(), topic.codes.len(), "{}", topic.title);
         }
     }

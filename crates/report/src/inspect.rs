@@ -46,7 +46,7 @@ pub struct ManifestNode {
     /// The entries of an index, in its order.
     pub children: Vec<ManifestNode>,
     /// The attached votes and attestations.
-    pub evidence: Vec<InspectedBundle>,
+    pub bundles: Vec<InspectedBundle>,
     /// Other attachments: referrers, and the manifests under cosign's tags. Such a manifest has its tag in the annotation
     /// `org.opencontainers.image.ref.name`.
     pub others: Vec<Descriptor>,
@@ -79,7 +79,7 @@ pub struct InspectedBundle {
     /// The SHA-256 of the signed statement, which a waiver names.
     pub statement_digest: Option<Digest>,
     /// Whether the statement is verified.
-    pub standing: BundleVerification,
+    pub verification: BundleVerification,
 }
 
 /// Whether a statement is verified.
@@ -157,7 +157,7 @@ fn list_tree_branches(node: &ManifestNode) -> Vec<(String, Option<BelowLine<'_>>
         lines.push((format!("configuration {} for {}", image.config, image.platform), None));
     }
 
-    for bundle in &node.evidence {
+    for bundle in &node.bundles {
         lines.push((describe_bundle(bundle), bundle.statement_digest.map(BelowLine::StatementDigest)));
     }
     lines.extend(
@@ -198,7 +198,7 @@ fn describe_attachment(other: &Descriptor) -> String {
 
 fn describe_bundle(bundle: &InspectedBundle) -> String {
     let stated_builder = bundle.statement.as_ref().map_or("", |statement| &statement.build.builder);
-    match &bundle.standing {
+    match &bundle.verification {
         BundleVerification::Unverified => {
             format!("? not verified: {}", describe_statement(bundle, stated_builder))
         }
@@ -241,7 +241,8 @@ json_types! {
         platform: Option<Platform>,
         problem: Option<&'a str>,
         image: Option<&'a ImageSummary>,
-        evidence: Vec<InspectedBundleJson<'a>>,
+        #[serde(rename = "evidence")]
+        bundles: Vec<InspectedBundleJson<'a>>,
         referrers: Vec<ReferrerJson<'a>>,
         manifests: Vec<ManifestNodeJson<'a>>,
     }
@@ -257,7 +258,8 @@ json_types! {
     #[serde(rename = "Seen")]
     struct InspectedBundleJson<'a> {
         bundle: Digest,
-        standing: &'static str as Words(&["unverified", "proven", "rejected"]),
+        #[serde(rename = "standing")]
+        verification: &'static str as Words(&["unverified", "proven", "rejected"]),
         builder: Option<&'a String>,
         time: Option<String>,
         reason: Option<&'static str> as Reason,
@@ -300,14 +302,14 @@ fn to_manifest_node_json(node: &ManifestNode) -> ManifestNodeJson<'_> {
         platform: node.descriptor.platform.clone(),
         problem: node.problem.as_deref(),
         image: node.image.as_ref(),
-        evidence: node.evidence.iter().map(to_inspected_bundle_json).collect(),
+        bundles: node.bundles.iter().map(to_inspected_bundle_json).collect(),
         referrers: referrers.collect(),
         manifests: node.children.iter().map(to_manifest_node_json).collect(),
     }
 }
 
 fn to_inspected_bundle_json(inspected: &InspectedBundle) -> InspectedBundleJson<'_> {
-    let (standing, builder, time, reason, detail) = match &inspected.standing {
+    let (verification, builder, time, reason, detail) = match &inspected.verification {
         BundleVerification::Unverified => ("unverified", None, None, None, None),
         BundleVerification::Proven { builder, time } => {
             ("proven", Some(builder), to_optional_string(*time), None, None)
@@ -333,7 +335,7 @@ fn to_inspected_bundle_json(inspected: &InspectedBundle) -> InspectedBundleJson<
 
     InspectedBundleJson {
         bundle: inspected.bundle,
-        standing,
+        verification,
         builder,
         time,
         reason,

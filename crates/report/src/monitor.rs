@@ -120,8 +120,8 @@ impl LogScanReport {
 
 impl MonitorReport {
     /// The signatures with this state.
-    fn signatures_with(&self, standing: OpenSignatureStatus) -> impl Iterator<Item = &OpenSignature> {
-        self.open.iter().filter(move |(state, _)| *state == standing).map(|(_, open)| open)
+    fn signatures_with(&self, status: OpenSignatureStatus) -> impl Iterator<Item = &OpenSignature> {
+        self.open.iter().filter(move |(state, _)| *state == status).map(|(_, open)| open)
     }
 
     fn findings(&self) -> impl Iterator<Item = (OpenSignatureStatus, &OpenSignature)> {
@@ -206,10 +206,10 @@ impl MonitorReport {
 
 fn describe_open_signature(
     report: &MonitorReport,
-    standing: OpenSignatureStatus,
+    status: OpenSignatureStatus,
     open: &OpenSignature,
 ) -> String {
-    match (standing, &open.image) {
+    match (status, &open.image) {
         (OpenSignatureStatus::Unknown, _) => match report.advise_login() {
             Some(advice) => format!(
                 "signed something that was not found, but a repository in `names` denies access: {advice}"
@@ -302,10 +302,10 @@ fn describe_log_scan(log: &LogScanReport, style: TextStyle) -> String {
 fn render_finding_details(
     text: &mut String,
     report: &MonitorReport,
-    standing: OpenSignatureStatus,
+    status: OpenSignatureStatus,
     open: &OpenSignature,
 ) {
-    let detail = describe_open_signature(report, standing, open);
+    let detail = describe_open_signature(report, status, open);
     push_wrapped_line(text, "  ", 2, &shorten_digests(&to_printable_line(&detail)));
     push_wrapped_line(text, "  signed by ", 4, &to_printable_line(&open.signer));
 
@@ -397,11 +397,11 @@ pub fn render_monitor_json(report: &MonitorReport) -> Value {
 
 fn to_signature_json<'a>(
     report: &'a MonitorReport,
-    standing: OpenSignatureStatus,
+    status: OpenSignatureStatus,
     open: &'a OpenSignature,
 ) -> SignatureJson<'a> {
     SignatureJson {
-        what: standing.as_str(),
+        what: status.as_str(),
         builder: &open.builder,
         operator: report.operators.get(&open.builder),
         signer: &open.signer,
@@ -413,7 +413,7 @@ fn to_signature_json<'a>(
         },
         since: open.since.to_string(),
         image: to_optional_string(open.image.as_ref()),
-        detail: describe_open_signature(report, standing, open),
+        detail: describe_open_signature(report, status, open),
     }
 }
 
@@ -477,11 +477,11 @@ pub fn render_monitor_markdown(report: &MonitorReport) -> String {
     if report.findings().next().is_some() {
         text.push_str("\n| what | builder | log entry | |\n|---|---|---|---|\n");
     }
-    for (standing, open) in report.findings() {
+    for (status, open) in report.findings() {
         let signer = markdown::escape_markdown(&report.format_signer(open));
         let log = markdown::escape_markdown(&open.log);
-        let detail = markdown::escape_markdown(&describe_open_signature(report, standing, open));
-        let _ = writeln!(text, "| {} | {signer} | {} of {log} | {detail} |", standing.as_str(), open.index);
+        let detail = markdown::escape_markdown(&describe_open_signature(report, status, open));
+        let _ = writeln!(text, "| {} | {signer} | {} of {log} | {detail} |", status.as_str(), open.index);
     }
 
     for log in report.inconsistent_logs() {

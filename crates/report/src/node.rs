@@ -62,27 +62,27 @@ impl NodeVerifyReport {
     pub fn new(
         image: &str,
         answer: AdmissionDecision,
-        why: &str,
+        detail: &str,
         is_from_cache: bool,
         mode: EnforcementMode,
     ) -> Self {
-        Self::with_next_step(image, answer, why, is_from_cache, mode, None)
+        Self::with_next_step(image, answer, detail, is_from_cache, mode, None)
     }
 
     /// Like [`Self::new`]. `next_step` replaces the usual next step for the answer.
     pub fn with_next_step(
         image: &str,
         answer: AdmissionDecision,
-        why: &str,
+        detail: &str,
         is_from_cache: bool,
         mode: EnforcementMode,
         next_step: Option<String>,
     ) -> Self {
         let mut line = match answer {
-            AdmissionDecision::Met(_) if why.is_empty() => "approved".to_owned(),
-            AdmissionDecision::Met(_) => format!("approved; {why}"),
-            AdmissionDecision::Exempt(_) => format!("exempt: {why}"),
-            _ => why.to_owned(),
+            AdmissionDecision::Met(_) if detail.is_empty() => "approved".to_owned(),
+            AdmissionDecision::Met(_) => format!("approved; {detail}"),
+            AdmissionDecision::Exempt(_) => format!("exempt: {detail}"),
+            _ => detail.to_owned(),
         };
         if is_from_cache {
             line.push_str("; the registry cannot be read, so cached votes decided");
@@ -194,7 +194,7 @@ impl RenderReport for NodeCheckReport {
             problems: self
                 .problems
                 .iter()
-                .map(|one| ProblemJson { code: one.code, detail: one.detail.clone() })
+                .map(|problem| ProblemJson { code: problem.code, detail: problem.detail.clone() })
                 .collect(),
         };
         to_json_document("application/vnd.quorate.node-check.v1+json", body)

@@ -38,9 +38,9 @@ pub struct VerifiedImage {
     /// With `--explain-dissent`: what differs between the images of the builders.
     pub split: Option<Vec<PlatformDifferences>>,
     /// The entry of the image in each release log of the policy.
-    pub anchors: Vec<ReleaseLogEntry>,
+    pub log_entries: Vec<ReleaseLogEntry>,
     /// The images in the index, each with its configuration, as far as they could be read.
-    pub holds: BTreeMap<Digest, Digest>,
+    pub config_digests: BTreeMap<Digest, Digest>,
     /// The permission to run the image, if the votes, the release logs and the contracts approve it.
     pub release: Option<CheckedRelease>,
     /// The options for the commands in the hint of a refusal.
@@ -69,8 +69,8 @@ impl VerifiedImage {
             tag: None,
             notes,
             split: None,
-            anchors: entries,
-            holds: candidate.config_digests(),
+            log_entries: entries,
+            config_digests: candidate.config_digests(),
             release,
             user_options: UserOptions::default(),
         }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::document::VerdictDocument;
 use crate::json::{
     FileDigestJson, ImageJson, NoteJson, NullVerdictJson, UndecidedJson, WithMediaType, json_types,
-    to_json_document, to_optional_string, to_strings, with_media_type,
+    to_json_document, to_optional_string, with_media_type,
 };
 use crate::render::{RenderReport, StepOutputs};
 use crate::split::{SplitJson, to_split_json};
@@ -40,7 +40,8 @@ json_types! {
         /// With `--explain-dissent`: the differences between the images of builders that dissent.
         split: Option<Vec<SplitJson<'a>>>,
         /// The position of the release in each release log of the policy (`[[anchor]]`).
-        anchors: Vec<ReleaseLogEntryJson<'a>>,
+        #[serde(rename = "anchors")]
+        log_entries: Vec<ReleaseLogEntryJson<'a>>,
     }
     #[serde(rename = "Held")]
     struct ReleaseLogEntryJson<'a> {
@@ -50,7 +51,8 @@ json_types! {
         index: u64,
         size: u64 as Minimum(1),
         /// When the last of the required witnesses signed the log with this release.
-        seen: String,
+        #[serde(rename = "seen")]
+        witnessed_at: String,
     }
 
     /// The fields that `verify` and `promote` share.
@@ -154,11 +156,11 @@ pub(crate) fn to_verify_result_json(
 fn to_verify_json(verified: &VerifiedImage) -> VerifyJson<'_> {
     let notes =
         verified.notes.iter().map(|note| NoteJson { code: note.code(), detail: note.text().to_owned() });
-    let anchors = verified.anchors.iter().map(|held| ReleaseLogEntryJson {
-        log: &held.log,
-        index: held.index,
-        size: held.size,
-        seen: held.seen.to_string(),
+    let log_entries = verified.log_entries.iter().map(|entry| ReleaseLogEntryJson {
+        log: &entry.log,
+        index: entry.index,
+        size: entry.size,
+        witnessed_at: entry.witnessed_at.to_string(),
     });
 
     VerifyJson {
@@ -166,13 +168,15 @@ fn to_verify_json(verified: &VerifiedImage) -> VerifyJson<'_> {
         tag: verified.tag.as_ref().map(Tag::as_str),
         notes: notes.collect(),
         split: verified.split.as_ref().map(|splits| splits.iter().map(to_split_json).collect()),
-        anchors: anchors.collect(),
+        log_entries: log_entries.collect(),
     }
 }
 
 pub(crate) fn to_verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
-    let refusals =
-        verdict.refusals.iter().map(|one| RefusalJson { reason: one.reason.code(), detail: &one.detail });
+    let refusals = verdict
+        .refusals
+        .iter()
+        .map(|refusal| RefusalJson { reason: refusal.reason.code(), detail: &refusal.detail });
     let group = verdict.group.as_ref().map(|group| GroupJson {
         name: group.name.to_string(),
         commit: &group.commit,

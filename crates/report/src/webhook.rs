@@ -135,11 +135,11 @@ impl RenderReport for UpgradeCheckReport {
 
     fn render_json(&self) -> Value {
         let list = |select: fn(&UpgradeFindings) -> &[AffectedImage]| {
-            let images = self.0.iter().flat_map(select).map(|one| AffectedImageJson {
-                image: one.image.clone(),
-                answer: one.answer.as_str(),
-                detail: one.detail.clone(),
-                namespaces: one.namespaces.clone(),
+            let images = self.0.iter().flat_map(select).map(|affected| AffectedImageJson {
+                image: affected.image.clone(),
+                answer: affected.answer.as_str(),
+                detail: affected.detail.clone(),
+                namespaces: affected.namespaces.clone(),
             });
             images.collect()
         };

@@ -10,7 +10,9 @@ use backon::{BackoffBuilder as _, ExponentialBuilder};
 use jiff::Timestamp;
 use quorate_clients::registry::Registry;
 use quorate_clients::sigstore::signer::KeyPair;
-use quorate_report::anchor::{AnchorReport, LoggedReleaseReport, ReleaseLogAction, ReleaseLogStatus};
+use quorate_report::anchor::{
+    AnchorReport, LoggedReleaseReport, ReleaseLogAction, ReleaseLogStatus, WitnessStatus,
+};
 use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::media_type::LOG_PROOF;
@@ -248,11 +250,11 @@ impl ReleaseLogKeys {
             Box::pin(self.add_or_renew(registry, log_rule, Some(release), agreement)).await?;
 
         let proof = index.and_then(|index| log.inclusion_proof(index));
-        let held = proof
+        let entry = proof
             .as_ref()
             .and_then(|proof| to_witnessed_entry(proof, log_rule))
             .ok_or_else(|| changed_log_error(log_rule))?;
-        Ok((LoggedReleaseReport { held, action, proof: proof.map(|proof| proof.to_string()), notes }, log))
+        Ok((LoggedReleaseReport { entry, action, proof: proof.map(|proof| proof.to_string()), notes }, log))
     }
 
     /// For a dry run: the existing or planned entry of a release. It adds the release and `other_commits` to a copy of the
@@ -292,7 +294,7 @@ fn to_witnessed_entry(proof: &InclusionProof, log_rule: &ReleaseLogRule) -> Opti
         log: log_rule.key().name().to_owned(),
         index: proof.index(),
         size: checkpoint.tree_size(),
-        seen: verify_checkpoint_time(checkpoint, log_rule).ok()?,
+        witnessed_at: verify_checkpoint_time(checkpoint, log_rule).ok()?,
     })
 }
 
@@ -306,12 +308,12 @@ fn to_release_record(verdict: &Verdict) -> Result<ReleaseRecord, Error> {
 /// A planned entry has only the name of its log. The other values are placeholders.
 fn report_planned_entry(log_rule: &ReleaseLogRule) -> LoggedReleaseReport {
     let log = log_rule.key().name().to_owned();
-    let entry = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
+    let entry = ReleaseLogEntry { log, index: 0, size: 0, witnessed_at: Timestamp::UNIX_EPOCH };
     report_without_proof(entry, ReleaseLogAction::Planned)
 }
 
-fn report_without_proof(held: ReleaseLogEntry, action: ReleaseLogAction) -> LoggedReleaseReport {
-    LoggedReleaseReport { held, action, proof: None, notes: Vec::new() }
+fn report_without_proof(entry: ReleaseLogEntry, action: ReleaseLogAction) -> LoggedReleaseReport {
+    LoggedReleaseReport { entry, action, proof: None, notes: Vec::new() }
 }
 
 fn changed_log_error(log_rule: &ReleaseLogRule) -> Error {
@@ -335,8 +337,8 @@ fn witness_conflict_error(log_rule: &ReleaseLogRule, witnessed_size: Option<u64>
 
 /// Whether witnesses signed the log within half of `max_age`.
 fn is_recently_witnessed(log: &ReleaseLog, log_rule: &ReleaseLogRule) -> bool {
-    let seen = log.latest_checkpoint().and_then(|note| verify_checkpoint_time(note, log_rule).ok());
-    seen.is_some_and(|seen| clock::now().duration_since(seen) < log_rule.max_age / 2)
+    let witnessed_at = log.latest_checkpoint().and_then(|note| verify_checkpoint_time(note, log_rule).ok());
+    witnessed_at.is_some_and(|witnessed_at| clock::now().duration_since(witnessed_at) < log_rule.max_age / 2)
 }
 
 /// Attaches those of `proofs` that show the release in a log of the policy, so that a check of a copy needs no log.
@@ -350,10 +352,10 @@ pub(super) async fn attach_verified_proofs(
     let mut verified = Vec::new();
     for log_rule in context.policy.release_logs_for(&verdict.repository) {
         verified.extend(proofs.iter().find_map(|proof| {
-            let held = verify_release_proof(proof, subject.digest, &names, log_rule).ok()?;
+            let entry = verify_release_proof(proof, subject.digest, &names, log_rule).ok()?;
             Some(LoggedReleaseReport {
                 proof: Some(proof.to_string()),
-                ..report_without_proof(held, ReleaseLogAction::Already)
+                ..report_without_proof(entry, ReleaseLogAction::Already)
             })
         }));
     }
@@ -393,7 +395,7 @@ fn merge_log_proofs(
     let names = collect_repository_names(policy, verdict);
     let log_rules = policy.release_logs_for(repository);
     let is_attached = |new: &LoggedReleaseReport| {
-        let log_rule = log_rules.iter().find(|log_rule| log_rule.key().name() == new.held.log);
+        let log_rule = log_rules.iter().find(|log_rule| log_rule.key().name() == new.entry.log);
         let proofs = old_proofs.iter().filter_map(|(proof, _)| proof.as_ref());
         let has_valid_proof = |log_rule| {
             proofs.clone().any(|proof| verify_release_proof(proof, subject.digest, &names, log_rule).is_ok())
@@ -405,7 +407,7 @@ fn merge_log_proofs(
     }
 
     let is_replaced =
-        |proof: &InclusionProof| added.iter().any(|new| new.held.log == proof.checkpoint().origin());
+        |proof: &InclusionProof| added.iter().any(|new| new.entry.log == proof.checkpoint().origin());
     let kept_layers = old_proofs
         .iter()
         .filter(|(proof, layer)| layer.data.is_some() && !proof.as_ref().is_some_and(is_replaced));
@@ -454,8 +456,8 @@ pub(crate) async fn submit_to_release_logs(
         return Ok((verdict, AnchorReport::default()));
     }
 
-    let (anchored, _) = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
-    Ok((verdict, AnchorReport { anchored, ..AnchorReport::default() }))
+    let (logged_releases, _) = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
+    Ok((verdict, AnchorReport { logged_releases, ..AnchorReport::default() }))
 }
 
 /// Gets witnesses to sign the logs again. Logs without a given key are left out.
@@ -479,7 +481,7 @@ pub(crate) async fn renew_release_logs(
         notes.append(&mut written.notes);
         logs.push(summarize_release_log(policy, log_rule, &written.log));
     }
-    Ok(AnchorReport { logs, anchored: Vec::new(), notes })
+    Ok(AnchorReport { logs, logged_releases: Vec::new(), notes })
 }
 
 /// The state of the logs in a policy.
@@ -522,7 +524,7 @@ pub(crate) async fn fetch_inclusion_proofs(
     let rules = policy.rules_for_repository(&image.repository);
     let names = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&image.repository]).collect();
 
-    let mut anchored = Vec::new();
+    let mut logged_releases = Vec::new();
     for log_rule in policy.release_logs_for(&image.repository) {
         let log = match fetch_release_log(registry, log_rule).await {
             Ok(log) => log,
@@ -545,21 +547,21 @@ pub(crate) async fn fetch_inclusion_proofs(
                 PrintedCommand::new("anchor submit", image).with_option("--key", KEY_PLACEHOLDER),
             )
         })?;
-        let seen = verify_checkpoint_time(proof.signed_checkpoint(), log_rule).map_err(|why| {
+        let witnessed_at = verify_checkpoint_time(proof.signed_checkpoint(), log_rule).map_err(|why| {
             Error::refusal(format!("the log `{}`: {why} ({})", log_rule.key(), Reason::AnchorInvalid))
         })?;
 
         let index = proof.index();
         let size = proof.signed_checkpoint().tree_size();
-        let held = ReleaseLogEntry { log: log_rule.key().name().to_owned(), index, size, seen };
-        anchored.push(LoggedReleaseReport {
-            held,
+        let entry = ReleaseLogEntry { log: log_rule.key().name().to_owned(), index, size, witnessed_at };
+        logged_releases.push(LoggedReleaseReport {
+            entry,
             action: ReleaseLogAction::Already,
             proof: Some(proof.to_string()),
             notes: Vec::new(),
         });
     }
-    Ok(AnchorReport { anchored, ..AnchorReport::default() })
+    Ok(AnchorReport { logged_releases, ..AnchorReport::default() })
 }
 
 fn summarize_release_log(policy: &Policy, log_rule: &ReleaseLogRule, log: &ReleaseLog) -> ReleaseLogStatus {
@@ -576,15 +578,16 @@ fn summarize_release_log(policy: &Policy, log_rule: &ReleaseLogRule, log: &Relea
     let head = log.latest_checkpoint();
     let witnesses = log_rule.log.witnesses().iter().map(|known| {
         let signed_at = head.and_then(|head| known.witness.cosigned_at(head.checkpoint()));
-        (known.witness.to_string(), signed_at)
+        WitnessStatus { name: known.witness.to_string(), signed_at }
     });
-    let seen = head.and_then(|head| verify_checkpoint_time(head, log_rule).ok());
+    let witnessed_at = head.and_then(|head| verify_checkpoint_time(head, log_rule).ok());
 
     ReleaseLogStatus {
         log: log_rule.key().name().to_owned(),
-        place: log_rule.reference().clone(),
-        seen,
-        is_stale: seen.is_none_or(|seen| clock::now().duration_since(seen) > log_rule.max_age),
+        location: log_rule.reference().clone(),
+        witnessed_at,
+        is_stale: witnessed_at
+            .is_none_or(|witnessed_at| clock::now().duration_since(witnessed_at) > log_rule.max_age),
         witnesses: witnesses.collect(),
         settled: log.releases_past_grace_period(log_rule, clock::now()).len(),
         releases: log.releases().iter().map(|release| (release.clone(), find_repository(release))).collect(),

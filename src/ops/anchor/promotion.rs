@@ -116,7 +116,7 @@ pub(crate) async fn ensure_release_logged<'a>(
         }
     }
 
-    check.entries = logged.entries.iter().map(|report| report.held.clone()).collect();
+    check.entries = logged.entries.iter().map(|report| report.entry.clone()).collect();
     Ok((logged, check.to_checked_release(policy)))
 }
 

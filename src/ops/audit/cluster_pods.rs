@@ -75,7 +75,7 @@ impl ClusterPods {
         let now = clock::now();
         let pod_of_each_use = self.pods.iter().flat_map(|pod| pod.workload.uses.iter().map(move |_| pod));
         let events = pod_of_each_use.zip(audit.image_uses()).filter_map(|(pod, (image_use, image))| {
-            let event = pod.warning_event(image_use, image.answer, &image.why, now)?;
+            let event = pod.warning_event(image_use, image.answer, &image.detail, now)?;
             Some(((image.answer.severity(), event.name.clone()), event))
         });
         // Containers of one Pod with the same image share an Event.

@@ -238,12 +238,12 @@ struct AuditAnswer<'a> {
     /// The image whose result led to the decision, if there is one.
     judged_as: Option<&'a ImageName>,
     decision: AdmissionDecision,
-    why: String,
+    detail: String,
 }
 
 impl AuditAnswer<'_> {
-    fn undecided(kind: ErrorKind, why: String) -> Self {
-        Self { judged_as: None, decision: AdmissionDecision::Undecided(kind), why }
+    fn undecided(kind: ErrorKind, detail: String) -> Self {
+        Self { judged_as: None, decision: AdmissionDecision::Undecided(kind), detail }
     }
 }
 
@@ -410,10 +410,10 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
 
         let has_outlived_tag =
             matches!((check.name_check, tag_state), (NameCheck::UnlessTagIsGone, TagState::Gone));
-        let AuditAnswer { judged_as, decision, why } = match image {
+        let AuditAnswer { judged_as, decision, detail } = match image {
             Ok(image) if has_outlived_tag => self.answer_single_check(check, image),
             Ok(image) => self.answer_with_name_check(check, image),
-            Err((_, why)) => AuditAnswer::undecided(ErrorKind::Request, why.clone()),
+            Err((_, detail)) => AuditAnswer::undecided(ErrorKind::Request, detail.clone()),
         };
 
         let note = match (running, tag_state) {
@@ -432,7 +432,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
             project: self.rules.cluster.and_then(ClusterSettings::project_name).map(str::to_owned),
             running: running.clone(),
             answer: decision,
-            why,
+            detail,
             notes: note.into_iter().collect(),
             by: judged_as.map(|image| image.reference.clone()),
             pinned_tag: judged_as.and_then(|image| image.pinned_tag.clone()),
@@ -451,7 +451,9 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
         }
 
         match (self.results.get(image), running) {
-            (Some(Ok(named)), Some(RunningImageId::Image(digest))) if !named.holds.contains_key(digest) => {
+            (Some(Ok(named)), Some(RunningImageId::Image(digest)))
+                if !named.config_digests.contains_key(digest) =>
+            {
                 TagState::At(named.verdict.digest)
             }
             _ => current_tags.get(image).copied().unwrap_or(TagState::NoKnownChange),
@@ -466,13 +468,14 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
         }
         let Some(by_name) = check.to_check_by_name() else { return running };
 
-        let AuditAnswer { judged_as, decision, why } = self.answer_single_check(&by_name, image);
+        let AuditAnswer { judged_as, decision, detail } = self.answer_single_check(&by_name, image);
         if decision.is_allowed() {
             return running;
         }
 
-        let why = format!("the image in `status` passes, but a new Pod would use the name in `spec`: {why}");
-        AuditAnswer { judged_as, decision, why }
+        let detail =
+            format!("the image in `status` passes, but a new Pod would use the name in `spec`: {detail}");
+        AuditAnswer { judged_as, decision, detail }
     }
 
     fn answer_single_check(&self, check: &AuditedImageKey, image: &ImageName) -> AuditAnswer<'_> {
@@ -481,21 +484,21 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
             (None, Some(TagState::At(digest))) => Some(*digest),
             _ => find_known_digest(image, running),
         };
-        if let Some((decision, why)) = self.admission_for(image).decide_without_votes(digest) {
-            return AuditAnswer { judged_as: None, decision, why };
+        if let Some((decision, detail)) = self.admission_for(image).decide_without_votes(digest) {
+            return AuditAnswer { judged_as: None, decision, detail };
         }
 
-        let undecided = |why: String| AuditAnswer::undecided(ErrorKind::Undecided, why);
+        let undecided = |detail: String| AuditAnswer::undecided(ErrorKind::Undecided, detail);
         if let Some(RunningImageId::Other(id)) = running {
             return undecided(format!("the node reports the image ID `{id}`, which is not a digest"));
         }
         let Some((judged_as, result)) = self.find_result(check, image) else {
-            let why = "the node reports only the config digest, and the image that the object \
+            let detail = "the node reports only the config digest, and the image that the object \
                        names now has another config";
-            return undecided(why.to_owned());
+            return undecided(detail.to_owned());
         };
 
-        let (decision, why) = match result {
+        let (decision, detail) = match result {
             Err(error) => answer_from_error(error),
             Ok(verified) if is_refused_as_platform_image(verified) && judged_as != image => {
                 return undecided(
@@ -517,7 +520,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
                 )
             }
         };
-        AuditAnswer { judged_as: Some(judged_as), decision, why }
+        AuditAnswer { judged_as: Some(judged_as), decision, detail }
     }
 
     /// The judged image and its result. `None` if no judged image matches the running image.
@@ -529,8 +532,10 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
         let first = self.results.get_key_value(&self.select_image_to_judge(check)?)?;
         let named = self.results.get_key_value(image);
         let contains_running = |verified: &VerifiedImage| match &check.running {
-            Some(RunningImageId::Image(digest)) => verified.holds.contains_key(digest),
-            Some(RunningImageId::Config(config)) => verified.holds.values().any(|held| held == config),
+            Some(RunningImageId::Image(digest)) => verified.config_digests.contains_key(digest),
+            Some(RunningImageId::Config(config)) => {
+                verified.config_digests.values().any(|listed| listed == config)
+            }
             _ => true,
         };
 

@@ -238,7 +238,7 @@ impl SettingsJudge<'_> {
         let answers = audit.image_uses().zip(images).map(|((image_use, audited), image)| AffectedImage {
             image: image_use.written.clone(),
             answer: audited.answer,
-            detail: audited.why.clone(),
+            detail: audited.detail.clone(),
             namespaces: image.namespaces.iter().cloned().collect(),
         });
         (answers.collect(), !registry.time_left().is_zero())

@@ -325,7 +325,7 @@ impl PromotionRun<'_> {
         };
         let (logged, checked) = Box::pin(ensure_release_logged(&context, &log_request)).await?;
         let warnings = self.warn_of_unprotected_tags(verdict.digest, &logged.unprotected_tags);
-        release.report.anchored = logged.entries;
+        release.report.logged_releases = logged.entries;
         release.report.risks.extend(logged.warnings.into_iter().chain(warnings));
 
         // `--allow-rollback` applies only to the images that the tags named at the start.

@@ -61,7 +61,7 @@ impl FieldForm<'_> {
             Self::Reason => replace_value_schema(field, refer_to_common("reason")),
             Self::Codes(topics) => {
                 let codes: Vec<&str> =
-                    topics.iter().flat_map(|topic| topic.codes).map(|one| one.code).collect();
+                    topics.iter().flat_map(|topic| topic.codes).map(|explanation| explanation.code).collect();
                 FieldForm::Words(&codes).apply(field);
             }
             Self::Verdict => {

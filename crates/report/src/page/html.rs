@@ -252,7 +252,7 @@ fn render_trust_section(page: &mut HtmlWriter, data: &PageData, checked: &Judged
         .iter()
         .filter(|note| **note != VerdictNoteCode::PackAlone)
         .map(|note| note.text().to_owned());
-    for note in verified.anchors.iter().map(crate::anchor::describe_log_entry).chain(notes) {
+    for note in verified.log_entries.iter().map(crate::anchor::describe_log_entry).chain(notes) {
         page.add_paragraph(&format!("Note: {note}."));
     }
 

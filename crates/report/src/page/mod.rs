@@ -47,13 +47,13 @@ fn judge_page_data(data: &[u8], now: Timestamp) -> Result<ReleasePageView, Error
     let data: PageData = serde_json::from_slice(data).map_err(unusable_part_error("data"))?;
     let checked = data.judge(now)?;
 
-    let VerifiedImage { verdict, holds, .. } = &checked.verified;
+    let VerifiedImage { verdict, config_digests, .. } = &checked.verified;
     Ok(ReleasePageView {
         title: html::format_release_name(verdict),
         html: html::render_release_page(&data, &checked, now),
         result: verify::render_verify_json(&checked.verified),
-        digests: holds.keys().chain([&verdict.digest]).copied().collect(),
-        configs: holds.values().copied().collect(),
+        digests: config_digests.keys().chain([&verdict.digest]).copied().collect(),
+        configs: config_digests.values().copied().collect(),
         files: checked.files,
     })
 }

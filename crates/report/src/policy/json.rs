@@ -26,7 +26,8 @@ json_types! {
         images: Vec<ImageRuleJson<'a>>,
         builders: Vec<BuilderJson<'a>>,
         /// The release logs (`[[anchor]]`).
-        anchors: Vec<LogRuleJson<'a>>,
+        #[serde(rename = "anchors")]
+        release_logs: Vec<LogRuleJson<'a>>,
         trusts: Vec<TrustJson<'a>>,
         /// With `--cluster`: the exemptions of the cluster file.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -84,7 +85,8 @@ json_types! {
     struct IdentityJson<'a> { issuer: &'a str, san: &'a str }
     struct LogRuleJson<'a> {
         log: &'a str,
-        place: String,
+        #[serde(rename = "place")]
+        location: String,
         images: Vec<String>,
         /// In seconds.
         max_age: i64 as Minimum(1),
@@ -121,19 +123,19 @@ pub fn render_policy_check_json(
     cluster: Option<(&ClusterSettings, &[WeakSpot])>,
     now: Timestamp,
 ) -> Value {
-    let anchors = policy.release_logs().iter().map(|anchor| LogRuleJson {
-        log: anchor.key().name(),
-        place: anchor.reference().to_string(),
-        images: to_strings(anchor.images.to_pattern_strings()),
-        max_age: anchor.max_age.as_secs(),
-        witnesses: to_strings(anchor.log.witnesses().iter().map(|known| &known.witness)),
+    let release_logs = policy.release_logs().iter().map(|log_rule| LogRuleJson {
+        log: log_rule.key().name(),
+        location: log_rule.reference().to_string(),
+        images: to_strings(log_rule.images.to_pattern_strings()),
+        max_age: log_rule.max_age.as_secs(),
+        witnesses: to_strings(log_rule.log.witnesses().iter().map(|known| &known.witness)),
     });
 
     let body = PolicyJson {
         policy: policy.digest().into(),
         images: rules.iter().map(|rule| to_image_rule_json(policy, rule, now)).collect(),
         builders: policy.builders().iter().map(to_builder_json).collect(),
-        anchors: anchors.collect(),
+        release_logs: release_logs.collect(),
         trusts: policy.trusts().iter().map(|(name, rule)| to_trust_json(name, rule)).collect(),
         cluster: cluster.map(|(cluster, spots)| to_cluster_json(cluster, spots)),
     };
@@ -150,10 +152,10 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule, now: Timestamp) 
         refs: to_strings(tag.build_filter.refs.iter().map(Glob::as_str)),
         versions: to_optional_string(tag.build_filter.versions.as_ref()),
     });
-    let withdrawn = rule.withdrawn.iter().map(|one| WithdrawnJson {
-        configs: one.configs.iter().copied().collect(),
-        commit: to_optional_string(one.commit.as_ref()),
-        reason: &one.reason,
+    let withdrawn = rule.withdrawn.iter().map(|withdrawal| WithdrawnJson {
+        configs: withdrawal.configs.iter().copied().collect(),
+        commit: to_optional_string(withdrawal.commit.as_ref()),
+        reason: &withdrawal.reason,
     });
 
     ImageRuleJson {

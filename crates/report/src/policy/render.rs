@@ -134,14 +134,16 @@ fn list_rule_settings(rule: &ImageRule, active_operators: usize) -> Vec<(&'stati
     });
     let optional = join(optional.collect());
 
-    let withdrawn = rule.withdrawn.iter().map(|one| {
-        let commit =
-            one.commit.as_ref().map(|commit| commit.as_str().chars().take(SHORT_HASH_DIGITS).collect());
+    let withdrawn = rule.withdrawn.iter().map(|withdrawal| {
+        let commit = withdrawal
+            .commit
+            .as_ref()
+            .map(|commit| commit.as_str().chars().take(SHORT_HASH_DIGITS).collect());
         let release = commit.map(|commit: String| format!("commit {commit}"));
         let release = release.or_else(|| {
-            one.configs.first().map(|config| format!("image with {}", format_short_digest(config)))
+            withdrawal.configs.first().map(|config| format!("image with {}", format_short_digest(config)))
         });
-        format!("{}: {}", release.unwrap_or_default(), one.reason)
+        format!("{}: {}", release.unwrap_or_default(), withdrawal.reason)
     });
     let age = |age: Option<SignedDuration>| age.map(format_age).unwrap_or_default();
 

@@ -26,7 +26,8 @@ json_types! {
         /// With `--record`: the signed record of the promotion.
         record: Option<RecordJson<'a>>,
         /// The position of the release in each release log of the policy (`[[anchor]]`).
-        anchored: Vec<LoggedReleaseJson>,
+        #[serde(rename = "anchored")]
+        logged_releases: Vec<LoggedReleaseJson>,
         /// With `--to`: the content that was copied from another repository.
         copied: Option<CopiedJson>,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,7 +70,8 @@ json_types! {
             time: Option<String> as DateTime,
             log_index: Option<u64>,
             manifest: Digest,
-            place: &'a str,
+            #[serde(rename = "place")]
+            location: &'a str,
         },
     }
     struct CopiedJson {
@@ -85,7 +87,7 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
     let untagged = report.untagged.iter().map(|UntagReport { tag, removal }| UntaggedJson {
         tag: tag.as_str(),
         action: removal.as_str(),
-        detail: if let TagRemoval::Kept(why) = removal { Some(why) } else { None },
+        detail: if let TagRemoval::Kept(detail) = removal { Some(detail) } else { None },
     });
 
     let versions = (report.verdict.approval().into_iter().flat_map(Approval::refs_by_version))
@@ -100,7 +102,7 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
         tags: report.tags.iter().map(to_tag_json).collect(),
         untagged: untagged.collect(),
         record: report.record.as_ref().map(to_record_json),
-        anchored: report.anchored.iter().map(LoggedReleaseReport::to_json).collect(),
+        logged_releases: report.logged_releases.iter().map(LoggedReleaseReport::to_json).collect(),
         copied: report.copied.as_ref().map(|copied| CopiedJson {
             from: copied.from.to_string(),
             images: copied.images,
@@ -140,7 +142,7 @@ pub(super) fn to_record_json(record: &PromotionRecordOutcome) -> RecordJson<'_> 
             time: to_optional_string(*time),
             log_index: *log_index,
             manifest: attached.manifest,
-            place: &attached.place,
+            location: &attached.location,
         },
     }
 }

@@ -63,7 +63,7 @@ pub struct PromoteReport {
     /// The signed record of the promotion, with `--record`.
     pub record: Option<PromotionRecordOutcome>,
     /// The entry in each release log of the policy.
-    pub anchored: Vec<LoggedReleaseReport>,
+    pub logged_releases: Vec<LoggedReleaseReport>,
     /// The tags of single images that `--untag` names.
     pub untagged: Vec<UntagReport>,
     /// Why the promotion could not be finished.
@@ -314,7 +314,7 @@ impl PromoteReport {
             copied: None,
             attachments: Vec::new(),
             record: None,
-            anchored: Vec::new(),
+            logged_releases: Vec::new(),
             untagged: Vec::new(),
             unfinished: None,
             page_url: None,
@@ -362,8 +362,8 @@ impl PromoteReport {
         if let Some(record @ PromotionRecordOutcome::Attached { .. }) = earlier.record {
             self.record = Some(record);
         }
-        if self.anchored.is_empty() {
-            self.anchored = earlier.anchored;
+        if self.logged_releases.is_empty() {
+            self.logged_releases = earlier.logged_releases;
         }
         if self.copied.is_none() {
             self.copied = earlier.copied;
@@ -375,7 +375,7 @@ impl PromoteReport {
     /// Whether the run has written a tag, a record or a copy, or has reached a release log.
     pub fn has_written(&self) -> bool {
         let has_record = matches!(self.record, Some(PromotionRecordOutcome::Attached { .. }));
-        let has_other_result = has_record || self.copied.is_some() || !self.anchored.is_empty();
+        let has_other_result = has_record || self.copied.is_some() || !self.logged_releases.is_empty();
         !self.dry_run && (has_other_result || self.tags.iter().any(TagReport::is_changed))
     }
 

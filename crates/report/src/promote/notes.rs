@@ -124,13 +124,13 @@ impl PromoteReport {
 
         notes.extend(self.explain_kept_tags());
         notes.extend(self.advise_on_missing_version());
-        notes.extend(self.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
+        notes.extend(self.logged_releases.iter().flat_map(|release| release.notes.clone()));
         notes
     }
 
     /// With a release log, a mutable tag must follow the newest release.
     fn advise_on_omitted_tags(&self) -> Option<String> {
-        let approval = self.verdict.approval().filter(|_| !self.anchored.is_empty())?;
+        let approval = self.verdict.approval().filter(|_| !self.logged_releases.is_empty())?;
         let is_mutable =
             |tag: &Tag| !matches!(approval.permitted_tag_kind(tag), None | Some(TagKind::Immutable));
         let mutable_tags = approval.release_tags().into_iter().filter(is_mutable);
@@ -199,7 +199,7 @@ impl PromoteReport {
         let advise = |(newer, tags): (Digest, Vec<String>)| {
             let tags = tags.join(", ");
             // A release log determines which release a tag should name.
-            let risk = if self.anchored.is_empty() {
+            let risk = if self.logged_releases.is_empty() {
                 format!(
                     "a later promotion, also of a fix for this release, can move {tags} to a newer release again"
                 )

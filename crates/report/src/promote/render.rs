@@ -237,7 +237,7 @@ impl PromoteReport {
         let copied = self.copied.iter().map(CopySummary::format_line);
         copied
             .chain(self.record.iter().map(PromotionRecordOutcome::format_line))
-            .chain(self.anchored.iter().map(LoggedReleaseReport::format_line))
+            .chain(self.logged_releases.iter().map(LoggedReleaseReport::format_line))
             .chain(self.unmoved_tags.iter().map(|(tag, verdict)| describe_unmoved_tag(tag, verdict)))
     }
 }
@@ -275,7 +275,7 @@ impl PromotionRecordOutcome {
             Self::Attached { bundle, attached, .. } => {
                 format!(
                     "✓ record  signed and attached ({}), bundle {}",
-                    attached.place,
+                    attached.location,
                     format_short_digest(bundle)
                 )
             }

@@ -41,10 +41,10 @@ pub struct ReleaseLogEntry {
     pub log: String,
     /// The index of the release in the log.
     pub index: u64,
-    /// The number of entries in the log at the time `seen`.
+    /// The number of entries in the log at the time `witnessed_at`.
     pub size: u64,
     /// When a quorum of witnesses had cosigned the log's checkpoint.
-    pub seen: Timestamp,
+    pub witnessed_at: Timestamp,
 }
 
 /// Why a release log cannot be read or written.
@@ -256,8 +256,8 @@ impl ReleaseLog {
         let note = self.latest_checkpoint().ok_or("the release log has no checkpoint")?;
 
         let log = log_rule.key().name().to_owned();
-        let seen = verify_checkpoint_time(note, log_rule)?;
-        Ok(Some(ReleaseLogEntry { log, index: index as u64, size: note.tree_size(), seen }))
+        let witnessed_at = verify_checkpoint_time(note, log_rule)?;
+        Ok(Some(ReleaseLogEntry { log, index: index as u64, size: note.tree_size(), witnessed_at }))
     }
 
     /// The index of the release with an image whose votes state one of these repository names.
@@ -302,7 +302,8 @@ pub fn verify_checkpoint_time(
 
 /// Whether a quorum of witnesses cosigned a checkpoint within the last [`TAG_GRACE_PERIOD`] period.
 fn is_within_grace_period(note: &SignedCheckpoint, log_rule: &ReleaseLogRule, now: Timestamp) -> bool {
-    verify_checkpoint_time(note, log_rule).is_ok_and(|seen| now.duration_since(seen) < TAG_GRACE_PERIOD)
+    verify_checkpoint_time(note, log_rule)
+        .is_ok_and(|witnessed_at| now.duration_since(witnessed_at) < TAG_GRACE_PERIOD)
 }
 
 /// Verifies a proof that a release log has an image, whose votes state one of these repository names.
@@ -323,9 +324,14 @@ pub fn verify_release_proof(
         return Err("the proof does not match its checkpoint".to_owned());
     }
 
-    let seen = verify_checkpoint_time(proof.signed_checkpoint(), log_rule)?;
+    let witnessed_at = verify_checkpoint_time(proof.signed_checkpoint(), log_rule)?;
     let log = log_rule.key().name().to_owned();
-    Ok(ReleaseLogEntry { log, index: proof.index(), size: proof.signed_checkpoint().tree_size(), seen })
+    Ok(ReleaseLogEntry {
+        log,
+        index: proof.index(),
+        size: proof.signed_checkpoint().tree_size(),
+        witnessed_at,
+    })
 }
 
 /// A record with its length before it, as in C2SP `tlog-tiles`. Records have at most 65,535 bytes.

@@ -140,8 +140,12 @@ fn a_checked_release_needs_an_approval_of_this_policy_and_a_result_for_its_log()
         ("the outage of another log", &lenient, &lenient, APPROVED, None, Some("other"), false),
     ] {
         let mut check = ReleaseLogCheck::new(judge(judged_by, commit));
-        let to_entry =
-            |log: &str| ReleaseLogEntry { log: log.to_owned(), index: 0, size: 1, seen: sample_time() };
+        let to_entry = |log: &str| ReleaseLogEntry {
+            log: log.to_owned(),
+            index: 0,
+            size: 1,
+            witnessed_at: sample_time(),
+        };
         check.entries.extend(entry.map(to_entry));
         check.unreachable_logs.extend(unreachable.map(str::to_owned));
 

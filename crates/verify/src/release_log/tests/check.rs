@@ -62,8 +62,12 @@ fn a_signed_log_or_its_proof_shows_the_entry_of_a_release() {
     let [log, forged] = ["owner", "stranger"].map(|key| sign(&SampleLog::new(key), log_of(releases.clone())));
     let [app, unlogged] = ["app", "unlogged"].map(|image| judge(&policy, image, V150));
     let [app, unlogged] = [&app, &unlogged].map(|verdict| query(&policy, verdict));
-    let entry =
-        ReleaseLogEntry { log: "ghcr.io/acme/app".to_owned(), index: 2, size: 3, seen: sample_time() };
+    let entry = ReleaseLogEntry {
+        log: "ghcr.io/acme/app".to_owned(),
+        index: 2,
+        size: 3,
+        witnessed_at: sample_time(),
+    };
 
     assert_eq!(app.find_in_log(&log), Ok(Some(entry.clone())));
     assert_eq!(app.find_in_log(&forged).unwrap_err().reason, Reason::AnchorInvalid);
