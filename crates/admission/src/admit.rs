@@ -18,8 +18,9 @@ use quorate_cluster::review::{DecidedImage, ImageDecision};
 use quorate_cluster::{
     AdmissionDecision, ByProject, ClusterSettings, ImagePull, ImageUse, RepositoryAdmission, Workload,
 };
-use quorate_judge::answer::{answer_from_error, describe_verdict};
+use quorate_judge::answer::answer_from_error;
 use quorate_judge::log_check::{ReleaseLogCheck, check_release_logs};
+use quorate_report::verdict::describe_verdict;
 use quorate_system::clock;
 use quorate_system::sync::{lock_for_reading, lock_for_writing};
 use quorate_types::error::{Error, ErrorKind};

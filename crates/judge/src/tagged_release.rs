@@ -8,12 +8,10 @@
 //! | May the tag move to this release? | can fail | read | read | [`JudgedRival`] |
 
 use quorate_clients::registry::RawManifest;
-use quorate_report::promote::UnapprovedImage;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::checked_release::CheckedRelease;
-use quorate_verify::policy::plan::CurrentTag;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
 use quorate_verify::policy::plan::newest_release::RivalImage;
 use quorate_verify::policy::{Approval, Policy, ReleaseExpectations, Verdict, VerdictOutcome, decide};
@@ -40,7 +38,7 @@ pub struct ReleasePosition {
     /// Whether the tag has the place of a disputed release, while a check approves it as another release of the same image.
     pub passes_as_other_release: bool,
     /// Whether an `[[image]]` rule without this tag approves the release, as after the tag was given to another variant.
-    belongs_to_other_rule: bool,
+    pub belongs_to_other_rule: bool,
 }
 
 /// The votes on an image that a tag may move to.
@@ -154,9 +152,8 @@ impl ReleasePosition {
         Ok(self.verdict.approval().is_none())
     }
 
-    /// Why the policy does not approve the image under a tag, for the report.
-    pub fn explain_unapproved(&self, current: &CurrentTag) -> Option<UnapprovedImage> {
-        let image = UnapprovedImage::under_tag(current, &self.verdict)?;
-        Some(if self.belongs_to_other_rule { image.into_release_of_other_rule() } else { image })
+    /// The verdict, for the report, if it does not approve the image. So no `Approval` leaves this type.
+    pub fn to_refusing_verdict(&self) -> Option<&Verdict> {
+        self.verdict.approval().is_none().then_some(&self.verdict)
     }
 }

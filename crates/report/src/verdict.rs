@@ -170,6 +170,15 @@ pub fn describe_refusal(verdict: &Verdict) -> String {
     }
 }
 
+/// The reason for the answer about a running image, in one line. It is empty for a plain approval.
+pub fn describe_verdict(verdict: &Verdict, is_origin_unread: bool) -> String {
+    match verdict.approval() {
+        None => describe_refusal(verdict) + &format_version_suffix(verdict),
+        Some(_) if is_origin_unread => VerdictNoteCode::OriginUnread.text().to_owned(),
+        Some(_) => String::new(),
+    }
+}
+
 /// The error of a release that is not approved, in one line, with advice for its maintainers. The report has the details.
 pub fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
     to_refusal_error_at(verdict, &verdict.repository)

@@ -14,7 +14,7 @@ use quorate_cluster::{
 };
 use quorate_judge::image_parts::resolve_current_digest;
 use quorate_report::audit::{AuditResult, AuditedImage};
-use quorate_report::verdict::{VerdictNoteCode, VerifiedImage};
+use quorate_report::verdict::{VerdictNoteCode, VerifiedImage, describe_verdict};
 use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::image_name::ImageName;
@@ -24,7 +24,7 @@ use quorate_verify::policy::Policy;
 
 use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use super::verify::{CheckRequest, check_images};
-use quorate_judge::answer::{answer_from_error, describe_verdict};
+use quorate_judge::answer::answer_from_error;
 
 /// The time limit for one image. A rate limit can require a pause of a minute, and a release log only gets half of this time.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(150);

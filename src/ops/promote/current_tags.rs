@@ -68,7 +68,9 @@ impl ImageUnderTag {
     }
 
     pub(super) fn explain_unapproved(&self) -> Option<UnapprovedImage> {
-        self.position.as_ref()?.explain_unapproved(&self.current)
+        let position = self.position.as_ref()?;
+        let image = UnapprovedImage::under_tag(&self.current, position.to_refusing_verdict()?)?;
+        Some(if position.belongs_to_other_rule { image.into_release_of_other_rule() } else { image })
     }
 }
 
