@@ -1,4 +1,12 @@
 //! The rules that find the causes of one entry that differs.
+//!
+//! Suppose that both layers have `app/main.pyc`, with different modification times and different bytes.
+//!
+//! 1. [`EntryPair::find_severity`] finds that the entries differ, and most severely in their content.
+//! 2. [`EntryRules::find_causes`] explains the headers: `FileTimes`.
+//! 3. It then tries the rules for the content. If the files only differ in the time that Python stores, it adds `PycTimes`.
+//!
+//! If no rule explains the content, the whole entry is unexplained, and the cause of its headers is dropped too.
 
 use std::collections::HashSet;
 
@@ -45,16 +53,26 @@ const MOUNT_POINTS: [&str; 9] =
 pub(super) const REMOVE_SHADOW_DAYS: FixLine =
     (FixAction::AppendToStep, r"&& sed -i -E 's/^([^:]*:[^:]*:)[1-9][0-9]*/\1/' /etc/shadow*");
 
+/// The index of our image in each pair, such as [`EntryPair::sides`].
+pub(super) const OURS: usize = 0;
+/// The index of the image that ours is compared with.
+pub(super) const THEIRS: usize = 1;
+
+/// No rule explains a difference, so it may be a real change.
+#[derive(Debug)]
+pub(super) struct Unexplained;
+
 /// An entry of one or both layers.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct EntryPair<'a> {
     pub(super) path: &'a str,
+    /// The entry of [`OURS`] and [`THEIRS`]. `None` if that layer lacks the path.
     pub(super) sides: [Option<&'a ListedEntry>; 2],
 }
 
 impl<'a> EntryPair<'a> {
     fn both(&self) -> Option<(&'a ListedEntry, &'a ListedEntry)> {
-        self.sides[0].zip(self.sides[1])
+        self.sides[OURS].zip(self.sides[THEIRS])
     }
 
     fn present(&self) -> impl Iterator<Item = &'a ListedEntry> {
@@ -64,8 +82,8 @@ impl<'a> EntryPair<'a> {
     /// The side that lacks the entry, and the entry of the other side.
     pub(super) fn find_missing_side(&self) -> Option<(usize, &'a ListedEntry)> {
         match self.sides {
-            [None, Some(entry)] => Some((0, entry)),
-            [Some(entry), None] => Some((1, entry)),
+            [None, Some(entry)] => Some((OURS, entry)),
+            [Some(entry), None] => Some((THEIRS, entry)),
             _ => None,
         }
     }
@@ -185,17 +203,18 @@ pub(super) struct EntryRules<'a> {
 
 impl<'a> EntryRules<'a> {
     pub(super) fn new(listings: [&'a LayerListing; 2], has_other_tools: bool) -> Self {
-        let moved_entries = [0, 1].map(|side| {
+        let moved_entries = [(OURS, THEIRS), (THEIRS, OURS)].map(|(side, other_side)| {
             let only_here = listings[side].entries().filter(|(path, entry)| {
                 !is_plain_data(path, entry)
-                    && listings[1 - side].get(path).is_none()
+                    && listings[other_side].get(path).is_none()
                     && find_path_rule(path).is_some()
             });
             only_here.map(|(path, entry)| MovedEntry::new(path, entry)).collect()
         });
 
-        let installed =
-            listings[0].entries().filter(|(path, entry)| entry.is_program && listings[1].get(path).is_some());
+        let installed = listings[OURS]
+            .entries()
+            .filter(|(path, entry)| entry.is_program && listings[THEIRS].get(path).is_some());
         let program_folders = ProgramFolders::of_programs(installed.map(|(path, _)| path));
 
         let [ours, theirs] = listings.map(find_common_owner);
@@ -205,17 +224,21 @@ impl<'a> EntryRules<'a> {
         Self { listings, packages, moved_entries, program_folders, has_builder_owners, has_other_tools }
     }
 
-    /// The causes of all differences between two entries. `None` if a difference has no cause.
-    pub(super) fn find_causes(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<Vec<EntryCause>> {
+    /// The causes of all differences between two entries.
+    pub(super) fn find_causes(
+        &self,
+        pair: EntryPair<'_>,
+        step: Option<&str>,
+    ) -> Result<Vec<EntryCause>, Unexplained> {
         let mut causes = self.find_header_causes(pair)?;
         if pair.has_same_content() {
-            return Some(causes);
+            return Ok(causes);
         }
 
         let of_content = |finding: CauseFinding| (finding, pair.describe(DifferenceCauseCode::Files));
         if let Some(finding) = self.match_path(pair, step) {
             // The fix removes the file, so its headers do not matter.
-            return Some(vec![of_content(finding)]);
+            return Ok(vec![of_content(finding)]);
         }
 
         let cause = find_time_cause(pair, step)
@@ -224,13 +247,14 @@ impl<'a> EntryRules<'a> {
             .or_else(|| find_go_cause(pair))
             .or_else(|| self.packages.find_cause(pair.path, pair.sides))
             .or_else(|| self.find_uv_record_cause(pair).map(of_content))
-            .or_else(|| self.find_leftover_cause(pair, step).map(of_content))?;
+            .or_else(|| self.find_leftover_cause(pair, step).map(of_content))
+            .ok_or(Unexplained)?;
         causes.push(cause);
-        Some(causes)
+        Ok(causes)
     }
 
-    fn find_header_causes(&self, pair: EntryPair<'_>) -> Option<Vec<EntryCause>> {
-        let Some((ours, theirs)) = pair.both() else { return Some(Vec::new()) };
+    fn find_header_causes(&self, pair: EntryPair<'_>) -> Result<Vec<EntryCause>, Unexplained> {
+        let Some((ours, theirs)) = pair.both() else { return Ok(Vec::new()) };
 
         let grants_no_more_than_owner = |mode: u64| {
             let owner_rights = mode >> 6;
@@ -256,7 +280,7 @@ impl<'a> EntryRules<'a> {
             || has_other_mode && !is_umask
             || has_other_owner && !is_owned_by_builder
         {
-            return None;
+            return Err(Unexplained);
         }
 
         let mut causes = Vec::new();
@@ -276,7 +300,7 @@ impl<'a> EntryRules<'a> {
             add(DifferenceCause::TarHeaders, DifferenceCauseCode::Headers);
         }
 
-        Some(causes)
+        Ok(causes)
     }
 
     /// The cause by the paths of the table. It never applies to a symbolic link, a device, a changed program, or an entry that
@@ -316,8 +340,8 @@ impl<'a> EntryRules<'a> {
         }
 
         let cache_path = format!("{package}.dist-info/uv_cache.json");
-        let ours = self.listings[0].get(&cache_path)?;
-        let theirs = self.listings[1].get(&cache_path)?;
+        let ours = self.listings[OURS].get(&cache_path)?;
+        let theirs = self.listings[THEIRS].get(&cache_path)?;
         if ours.content == theirs.content {
             return None;
         }
@@ -347,10 +371,12 @@ impl<'a> EntryRules<'a> {
         let (side, _) = pair.find_missing_side()?;
 
         let listing = self.listings[side];
-        // `0` follows `/`.
         let has_no_entries = |folder: &&str| {
+            // A listing may only have a range of the sorted paths. In ASCII, `0` follows `/`, so each path in `lib/` sorts
+            // between `lib` and `lib0`. If the listing covers both, it has all entries of the folder.
+            let path_after_folder = format!("{folder}0");
             listing.covers(folder)
-                && listing.covers(&format!("{folder}0"))
+                && listing.covers(&path_after_folder)
                 && listing.entries_with_prefix(&format!("{folder}/")).next().is_none()
         };
         let folder = list_folders_above(pair.path).take_while(has_no_entries).last()?;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::difference::{BuildDifference, DifferenceCauseCode, cut_differing_values, cut_long_value};
-use crate::entries::{EntryPair, EntryRules};
+use crate::entries::{EntryPair, EntryRules, OURS, THEIRS};
 use crate::groups::{CauseFinding, DifferingEntry, GroupCollector};
 use crate::history::{ImagePair, LayerPair};
 use crate::layer_origin::LayerOrigin;
@@ -64,12 +64,12 @@ impl<'a> LayerComparison<'a> {
 
             let origin = self.find_origin(pair);
             let causes = if self.pair.is_moved_base {
-                Some(vec![(CauseFinding::from_cause(DifferenceCause::BaseImage), pair.describe(severity))])
+                Ok(vec![(CauseFinding::from_cause(DifferenceCause::BaseImage), pair.describe(severity))])
             } else {
                 rules.find_causes(pair, origin.step)
             };
-            self.most_severe.add(pair, severity, causes.is_some());
-            if let Some(causes) = causes {
+            self.most_severe.add(pair, severity, causes.is_ok());
+            if let Ok(causes) = causes {
                 for (finding, values) in causes {
                     self.groups.add(&origin, finding, describe_entry(pair, values));
                 }
@@ -120,7 +120,8 @@ impl<'a> LayerComparison<'a> {
             let [lacking, having] = [side, 1 - side].map(|side| self.images.images[side].diff_ids);
             let is_moved = having.get(entry.layer()).is_some_and(|diff_id| lacking.contains(diff_id));
             let is_repeated = !is_moved && has_equal_entry(layers, &path, &entry);
-            let pair = EntryPair { path: &path, sides: [0, 1].map(|at| (at != side).then_some(&entry)) };
+            let pair =
+                EntryPair { path: &path, sides: [OURS, THEIRS].map(|at| (at != side).then_some(&entry)) };
             self.add_with_cause(
                 pair,
                 if is_repeated { DifferenceCause::StorageDriver } else { DifferenceCause::Unexplained },
@@ -131,7 +132,7 @@ impl<'a> LayerComparison<'a> {
     /// The most severe difference, at the entry that needs attention first. `None` if only the compression differs.
     pub fn finish(mut self) -> Option<BuildDifference> {
         // Entries that still wait for a lookup count as unexplained.
-        for side in [0, 1] {
+        for side in [OURS, THEIRS] {
             self.add_lookup(side, &LayerListing::default());
         }
 
@@ -185,10 +186,10 @@ impl<'a> LayerComparison<'a> {
     fn find_origin(&self, pair: EntryPair<'_>) -> LayerOrigin<'a> {
         let [ours, theirs] = &self.pair.layers;
         let (side, layer) = match pair.sides {
-            [Some(entry), _] => (0, entry.layer()),
-            [None, Some(entry)] if ours.len() != 1 => (1, entry.layer()),
-            _ if ours.is_empty() => (1, theirs.start),
-            _ => (0, ours.start),
+            [Some(entry), _] => (OURS, entry.layer()),
+            [None, Some(entry)] if ours.len() != 1 => (THEIRS, entry.layer()),
+            _ if ours.is_empty() => (THEIRS, theirs.start),
+            _ => (OURS, ours.start),
         };
         self.images.origin(side, layer)
     }
@@ -199,7 +200,7 @@ impl<'a> LayerComparison<'a> {
             return;
         }
 
-        let [ours, theirs] = [0, 1].map(|side| {
+        let [ours, theirs] = [OURS, THEIRS].map(|side| {
             let common = listings[side].entries().filter(|(path, _)| listings[1 - side].get(path).is_some());
             let mut common: Vec<_> = common.map(|(path, entry)| (entry.position, path)).collect();
             common.sort_unstable();

@@ -1,7 +1,18 @@
 //! Removes logins from URLs. CI services put tokens into URLs, and statements, annotations and logs are often public.
 //!
-//! There are two rules. Votes and messages must have no secret, so [`remove_url_logins`] also removes doubtful logins.
-//! Annotations are the user's data, so [`remove_certain_logins`] keeps all text that is not clearly a login.
+//! Votes and messages must have no secret, so they also lose doubtful logins. Annotations are the user's data, so they keep
+//! all text that is not clearly a login.
+//!
+//! | function | input | result |
+//! |---|---|---|
+//! | [`remove_url_logins`] | one value, such as the source in a vote | the value without certain and doubtful logins |
+//! | [`remove_logins_from_text`] | a message | the first rule for each word; digests stay, and a PIN is hidden |
+//! | [`contains_login`] | an address that a user typed | whether the first rule finds a password, even without a path |
+//! | [`remove_certain_logins`] | an annotation | the text without certain logins |
+//!
+//! For example, `https://ci:secret@git.example/app` has a certain login, and both rules give `https://git.example/app`.
+//! `https://acme.example,ops@acme.example` is doubtful: it can be a list, or a URL with the user `acme.example,ops`. A vote
+//! gets `https://acme.example`, while an annotation stays as it is.
 
 use core::net::Ipv4Addr;
 
@@ -184,6 +195,13 @@ mod tests {
         ] {
             assert_eq!(remove_url_logins(text), text);
         }
+    }
+
+    #[test]
+    fn the_rules_differ_for_a_doubtful_login() {
+        let text = "https://acme.example,ops@acme.example";
+        assert_eq!(remove_url_logins(text), "https://acme.example");
+        assert_eq!(remove_certain_logins(text), text);
     }
 
     #[test]

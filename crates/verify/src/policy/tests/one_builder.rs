@@ -3,6 +3,18 @@
 //!
 //! One image has the commits `a` and `b`, and the quorum is two. The third builder adds one statement: a vote or dissent
 //! for any commit, with any git ref. To rename a release, a builder may also delete or replace its own vote.
+//!
+//! A line such as `b - !v1.5.0` has the statements about one commit. The first word is the commit: a hex digit that is also
+//! its sequence, so `a` is 10 and `b` is 11. One word for each builder follows, in their order:
+//!
+//! | word | statement |
+//! |---|---|
+//! | `main` | a vote, built from that branch |
+//! | `v1.5.0` | a vote, built from that git tag |
+//! | `!v1.5.0` | a dissent, built from that git tag |
+//! | `-`, or no word | none |
+//!
+//! So in `b - !v1.5.0`, the second builder disputes the commit `b` as 1.5.0, and the other two have signed nothing about it.
 
 use quorate_types::oci::{Digest, Tag};
 
