@@ -13,7 +13,8 @@ pub(crate) const DEFAULT_COLUMNS: usize = 80;
 /// Hex digits of a digest or a commit inside a sentence.
 pub(crate) const SHORT_HASH_DIGITS: usize = 12;
 
-/// The columns of stdout, if it is a terminal. `TextStyle` cannot have them: callers of the library fill in its fields.
+/// The columns of stdout, if it is a terminal. A process has one stdout, and the program sets this once at its start. As a
+/// field of `TextStyle`, it would be a parameter of each function that wraps a line, although most of them use no colour.
 pub static STDOUT_COLUMNS: OnceLock<usize> = OnceLock::new();
 
 /// The columns that a line must fit.
