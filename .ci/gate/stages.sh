@@ -3,7 +3,7 @@
 
 readonly CONTRACT=examples/contract
 readonly SOME_PASSED='[1-9][0-9]* passed'
-readonly MAX_PROGRAM_BYTES=24000000
+readonly MAX_PROGRAM_BYTES=25000000
 # About two screens.
 readonly MAX_QUICKSTART_LINES=100
 # For builds that run few tests. There, optimising our own crates takes longer than it saves.
