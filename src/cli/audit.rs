@@ -26,12 +26,12 @@ use quorate_report::verdict::VerifiedImage;
 use quorate_system::files::manifests;
 use quorate_system::files::manifests::KubernetesManifestFile;
 use quorate_system::{clock, files};
+use quorate_types::encoding::{decode_text, require_utf8};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
-use quorate_types::text::decode_byte_order_mark;
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::{ImageRule, Verdict, VerdictPurpose, VoteStatus};
 
@@ -339,25 +339,19 @@ impl AuditArgs {
         KubernetesManifestFile { path, bytes, named }: KubernetesManifestFile,
         session: &CommandSession,
     ) -> Result<Option<ParsedManifestFile>, Error> {
-        // With `--pin`, a byte-order mark stays in the file.
-        let bytes = if self.pin { bytes } else { decode_byte_order_mark(bytes) };
         let name = manifests::format_manifest_path(&path);
         let skip_file = || {
             session.print_note(&format!("skipping `{name}`: it has no Kubernetes object"));
             Ok(None)
         };
 
-        let text = match String::from_utf8(bytes) {
+        let text = if self.pin { require_utf8(&bytes) } else { decode_text(&bytes).into_intact() };
+        let text = match text {
             Ok(text) => text,
-            Err(error)
-                if !named
-                    && !is_utf16(error.as_bytes())
-                    && !may_have_kind(&String::from_utf8_lossy(error.as_bytes())) =>
-            {
-                return skip_file();
-            }
+            Err(_) if !named && !may_be_manifest(&bytes) => return skip_file(),
             Err(error) => {
-                return Err(Error::invalid_request(format!("`{name}` is not UTF-8")).caused_by(error));
+                let problem = if self.pin { "is not UTF-8, which `--pin` needs" } else { "is not text" };
+                return Err(Error::invalid_request(format!("`{name}` {problem}")).caused_by(error));
             }
         };
 
@@ -512,9 +506,10 @@ fn unreadable_objects_error(cause: KubernetesObjectError, file: &str, text: &str
     }
 }
 
-/// Whether a text begins with the mark of UTF-16, which `kubectl` reads.
-fn is_utf16(bytes: &[u8]) -> bool {
-    bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff])
+/// Whether `kubectl` may find an object in a file whose text is refused here. `kubectl` also reads UTF-16.
+fn may_be_manifest(bytes: &[u8]) -> bool {
+    let text = decode_text(bytes);
+    !text.is_utf8() || may_have_kind(&text.into_lossy())
 }
 
 /// Writes digests behind the images whose quorum is met. Returns standard input with its digests.

@@ -12,7 +12,6 @@ use quorate_report::monitor::{self as report, MonitorReport};
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
-use quorate_types::text::decode_byte_order_mark;
 use quorate_verify::attestation::MonitoredLog;
 use quorate_verify::monitor::repositories::require_searchable_rules;
 use quorate_verify::monitor::{MonitorState, SignatureRecord, gossip};
@@ -20,7 +19,7 @@ use url::Url;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::option_files::format_path;
+use super::option_files::{format_path, read_option_text};
 use super::policy_args::PolicySourceArgs;
 use super::service::ServiceArgs;
 use super::session::CommandSession;
@@ -214,7 +213,7 @@ impl MonitorArgs {
     fn read_records(&self) -> Result<SignatureRecord, Error> {
         let mut record = SignatureRecord::default();
         for path in &flatten_lists(&self.signature_lists) {
-            record.add_file_text(&read_text_file(path)?).map_err(|why| unusable_file_error(path, &why))?;
+            record.add_file_text(&read_option_text(path)?).map_err(|why| unusable_file_error(path, &why))?;
         }
         Ok(record)
     }
@@ -223,7 +222,7 @@ impl MonitorArgs {
     fn read_checkpoints(&self, logs: &[MonitoredLog<'_>]) -> Result<Vec<String>, Error> {
         let mut checkpoints = Vec::new();
         for path in &flatten_lists(&self.checkpoint) {
-            for given in gossip::extract_checkpoints(&read_text_file(path)?)
+            for given in gossip::extract_checkpoints(&read_option_text(path)?)
                 .map_err(|why| unusable_file_error(path, &why))?
             {
                 let rejections: Vec<String> =
@@ -262,11 +261,6 @@ fn to_monitor_error(round: &MonitorReport, unread_hint: &str) -> Option<Error> {
         );
     }
     (round.count_unread() > 0).then(|| Error::undecided(totals).hint(unread_hint))
-}
-
-fn read_text_file(path: &Path) -> Result<String, Error> {
-    String::from_utf8(decode_byte_order_mark(super::option_files::read_option_file(path)?))
-        .map_err(|error| unusable_file_error(path, &error.to_string()))
 }
 
 fn unusable_file_error(path: &Path, why: &str) -> Error {

@@ -4,6 +4,7 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser};
+use quorate_types::encoding::decode_text;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
@@ -64,7 +65,7 @@ impl ScheduledJobArgs {
 }
 
 fn read_forge_tags(path: &Path) -> Result<ForgeTags, Error> {
-    String::from_utf8_lossy(&read_option_file(path)?).parse::<ForgeTags>().map_err(|error| {
+    decode_text(&read_option_file(path)?).into_lossy().parse::<ForgeTags>().map_err(|error| {
         Error::invalid_request(format!("`{}` is not a list of git tags", format_path(path)))
             .caused_by(error)
             .hint("write the output of `git ls-remote --tags origin` to this file")

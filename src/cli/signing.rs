@@ -20,7 +20,7 @@ use sigstore_crypto::KeyAlgorithm;
 use url::Url;
 
 use super::help::SIGNING_HEADING;
-use super::option_files::read_option_file;
+use super::option_files::read_option_text;
 use super::value_parsers::transparency_parser;
 use crate::ops::sign::SigningMethod;
 
@@ -166,8 +166,7 @@ impl SigningArgs {
 
         let services = match &self.signing_config {
             Some(path) => {
-                let services =
-                    SigningServices::parse_config(&String::from_utf8_lossy(&read_option_file(path)?), now)?;
+                let services = SigningServices::parse_config(&read_option_text(path)?, now)?;
                 // A runner may have variables with the URLs, while the project has a file with the same services.
                 if !self.are_urls_in(&services) {
                     return Err(Error::invalid_request(

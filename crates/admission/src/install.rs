@@ -9,6 +9,7 @@ use quorate_clients::sigstore::trust::check_initial_tuf_root;
 use quorate_cluster::install::{WebhookInstallation, list_unchecked_namespaces};
 use quorate_cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
 use quorate_system::{clock, files};
+use quorate_types::encoding::decode_text;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_verify::monitor::repositories::require_searchable_rules;
@@ -321,7 +322,9 @@ impl ConfigMapFiles {
 /// Reads the certificate of the webhook's own authority.
 fn read_authority_certificate(path: &Path) -> Result<String, Error> {
     refuse_private_key(path)?;
-    let text = String::from_utf8(read_option_file(path)?).unwrap_or_default();
+    let text = decode_text(&read_option_file(path)?).into_intact().map_err(|error| {
+        Error::invalid_request(format!("`{}` is not a certificate in PEM", path.display())).caused_by(error)
+    })?;
     if certificate_expiry(text.as_bytes()).is_none() {
         return Err(Error::invalid_request(format!("`{}` is not a certificate", path.display()))
             .hint("use the `ca.crt` of `quorate webhook certificate`"));
@@ -331,7 +334,9 @@ fn read_authority_certificate(path: &Path) -> Result<String, Error> {
 
 /// Refuses a file with a private key: everyone who can read the objects could read it.
 fn refuse_private_key(path: &Path) -> Result<(), Error> {
-    if String::from_utf8_lossy(&read_option_file(path)?).contains("PRIVATE KEY") {
+    // A key that PowerShell's `>>` has appended to UTF-8 has a NUL after each character.
+    let text = decode_text(&read_option_file(path)?).into_lossy().replace('\0', "");
+    if text.contains("PRIVATE KEY") {
         return Err(Error::invalid_request(format!(
             "`{}` is not a certificate, but a private key",
             path.display()

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_types::encoding::{decode_text, require_utf8};
 use quorate_verify::policy::{Policy, PolicyError, TrustedRootSource};
 
 use crate::project::Project;
@@ -94,14 +95,16 @@ impl Project {
 
         let root = match &self.root {
             ProjectRoot::BuiltIn(source) => source.clone(),
-            ProjectRoot::File(path) => TrustedRootSource::Json(read_own(path)?),
+            ProjectRoot::File(path) => {
+                let json = decode_text(&read_own(path)?).into_intact();
+                TrustedRootSource::Json(json.map_err(|why| unreadable(path, why.to_string()))?.into_bytes())
+            }
             ProjectRoot::Tuf { url, initial_root } => {
                 TrustedRootSource::Tuf { url: url.clone(), root: read_own(initial_root)? }
             }
         };
         let path = self.policy_path();
-        let text = String::from_utf8(read_own(&path)?)
-            .map_err(|_| unreadable(&path, "it is not UTF-8".to_owned()))?;
+        let text = require_utf8(&read_own(&path)?).map_err(|why| unreadable(&path, why.to_string()))?;
 
         let folder = self.folder();
         let policy = Policy::parse(&text, |name| {

@@ -69,7 +69,6 @@ fn open_inner_shell(command: Vec<String>) -> Vec<Vec<String>> {
 }
 
 pub fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let escape = find_escape_character(text);
     let mut lines: NumberedLines<'_> = (1..).zip(text.lines());
 
@@ -104,7 +103,7 @@ pub fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
 
 /// The number of the `# syntax` line, if its image has no digest.
 pub fn find_unpinned_frontend(text: &str) -> Option<usize> {
-    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
+    let lines = (1..).zip(text.lines());
     let mut directives = lines.skip_while(|(number, line)| *number == 1 && line.starts_with("#!")).map_while(
         // BuildKit also reads the frontend from a comment of C.
         |(number, line)| {

@@ -1,5 +1,6 @@
 //! The files of the commit `HEAD` in the user's checkout.
 
+use quorate_types::encoding::decode_text;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_DOCKERFILE_BYTES;
 use tokio::process::Command;
@@ -42,7 +43,10 @@ pub async fn read_committed_file(path: &str) -> Result<Option<String>, Error> {
             ))
             .hint("move a part of its content to another file"))
         }
-        [_, "blob", id, ..] => run_for_text(git_in_checkout().args(["cat-file", "blob", id])).await.map(Some),
+        [_, "blob", id, ..] => {
+            let content = run_for_text(git_in_checkout().args(["cat-file", "blob", id])).await?;
+            Ok(Some(decode_text(content.as_bytes()).into_lossy()))
+        }
         _ => Ok(None),
     }
 }

@@ -6,8 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_system::{clock, files};
+use quorate_types::encoding::decode_text;
 use quorate_types::error::Error;
-use quorate_types::text::{decode_byte_order_mark, to_printable_line};
+use quorate_types::text::to_printable_line;
 use quorate_verify::signers_file::{SignerEntry, SignerEntryKind, read_signers_file};
 use tempfile::TempDir;
 use tokio::process::Command;
@@ -66,15 +67,15 @@ impl SignerKeys {
                 "name git's allowed signers file, a public SSH key, or the output of `gpg --export --armor`",
             )
         };
-        let bytes =
-            decode_byte_order_mark(files::read_file(path).map_err(|error| unusable("").caused_by(error))?);
-        let Ok(text) = std::str::from_utf8(&bytes) else {
+        let bytes = files::read_file(path).map_err(|error| unusable("").caused_by(error))?;
+        // `gpg --export` without `--armor` writes no text.
+        let Ok(text) = decode_text(&bytes).into_intact() else {
             require_program("gpg", "gnupg")?;
             return self.import_openpgp(&bytes).await.map_err(|error| unusable("").caused_by(error));
         };
 
         for SignerEntry { line, kind } in
-            read_signers_file(text, clock::now()).map_err(|why| unusable("").caused_by(why))?
+            read_signers_file(&text, clock::now()).map_err(|why| unusable("").caused_by(why))?
         {
             let place = KeyPlace(path.to_owned(), line);
             match kind {

@@ -33,8 +33,8 @@ pub async fn fetch_pushed_config_digest(
     let shown_path = path.display();
     let unusable = || Error::invalid_request(format!("`{shown_path}` cannot be used"));
 
-    let bytes = files::read_file(path).map_err(|error| unusable().caused_by(error))?;
-    let (digest, names) = match PushedImageId::parse(bytes).map_err(|error| unusable().caused_by(error))? {
+    let text = files::read_text(path).map_err(|error| unusable().caused_by(error))?;
+    let (digest, names) = match PushedImageId::parse(&text).map_err(|error| unusable().caused_by(error))? {
         PushedImageId::Config(digest) => return Ok(digest),
         PushedImageId::Manifest(digest, names) => (digest, names),
     };

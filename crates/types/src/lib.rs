@@ -7,6 +7,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods, clippy::disallowed_types))]
 
 pub mod auth_challenge;
+pub mod encoding;
 pub mod error;
 pub mod fields;
 pub mod git_address;

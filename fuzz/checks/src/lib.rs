@@ -30,6 +30,7 @@ use quorate_image::handover::{AssemblyPlan, DockerMetadata, PushedImageId};
 use quorate_image::nix::archive::ArchiveReader;
 use quorate_init::{ExistingCiJobs, ForgeRepository, GitTagFormat, find_flake_images};
 use quorate_types::auth_challenge::{AuthChallenge, find_read_actions};
+use quorate_types::encoding::decode_text;
 use quorate_types::git_address::GitAddress;
 use quorate_types::nix::Installables;
 use quorate_types::oci::layer::ElfMachineScanner;
@@ -137,13 +138,14 @@ pub fn handover(bytes: &[u8]) -> bool {
         .and_then(|file| file.to_image_source(&repository))
         .map(|source| vec![source]);
     let plan = AssemblyPlan::parse(bytes, &repository, Some(&tag)).map(|plan| plan.sources);
-    let digest = handover::parse_digest_file("amd64", bytes.to_vec(), &repository).map(|source| vec![source]);
+    let text = decode_text(bytes).into_lossy();
+    let digest = handover::parse_digest_file("amd64", &text, &repository).map(|source| vec![source]);
     let taken = [file, plan, digest, handover::parse_image_sources(bytes, &repository)];
     for source in taken.iter().flatten().flatten() {
         assert_eq!(source.place.store(), (&repository).into());
     }
     let metadata = DockerMetadata::parse(bytes, &repository).is_ok_and(|read| !read.tags.is_empty());
-    metadata || PushedImageId::parse(bytes.to_vec()).is_ok() || taken.iter().any(Result::is_ok)
+    metadata || PushedImageId::parse(&text).is_ok() || taken.iter().any(Result::is_ok)
 }
 
 /// A docker archive. The result does not depend on how the bytes are split.

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_clients::sigstore::signer::{KeyPair, KeySource};
+use quorate_types::encoding::decode_text;
 use quorate_verify::attestation::pem;
 
 /// Variables with which a build could sign as the CI job.
@@ -60,11 +61,12 @@ fn find_key_file() -> Option<PathBuf> {
 
 fn is_key_file(path: &Path) -> bool {
     let is_small = path.metadata().is_ok_and(|file| file.is_file() && file.len() <= MAX_KEY_FILE_BYTES);
-    is_small
-        && fs::read(path)
-            .ok()
-            .and_then(pem::decode_key_file)
-            .is_some_and(|text| is_private_key(&KeySource::File(path.to_owned()), &text))
+    let Some(Ok(bytes)) = is_small.then(|| fs::read(path)) else { return false };
+
+    // A build can also use the key in a file that is damaged elsewhere.
+    let text =
+        pem::decode_key_file(&bytes).unwrap_or_else(|_| decode_text(&bytes).into_lossy().replace('\0', ""));
+    is_private_key(&KeySource::File(path.to_owned()), &text)
 }
 
 /// Whether a variable contains an identity token or a private key.

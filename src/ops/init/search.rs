@@ -9,8 +9,8 @@ use quorate_init::{
     find_flake_images,
 };
 use quorate_system::files;
+use quorate_types::encoding::decode_text;
 use quorate_types::limits::MAX_SEARCHED_BYTES;
-use quorate_types::text::decode_byte_order_mark;
 
 /// Larger files, and further files and folders, are not searched.
 const MAX_FILE_BYTES: usize = 256 << 10;
@@ -139,7 +139,7 @@ pub(crate) fn read_checkout_file(top: &Path, path: &str) -> Result<String, Strin
     if bytes.len() > MAX_FILE_BYTES {
         return Err(format!("it is larger than {} KiB", MAX_FILE_BYTES >> 10));
     }
-    Ok(String::from_utf8_lossy(&decode_byte_order_mark(bytes)).into_owned())
+    Ok(decode_text(&bytes).into_lossy())
 }
 
 /// Files of the checkout, by their paths.

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::process::Stdio;
 
 use quorate_bed::{CannedResponse, Fault, FaultAction};
-use quorate_support::{ProgramOutput, TestEnv};
+use quorate_support::{ProgramOutput, TestEnv, encode_as_powershell};
 use serde_json::{Value, json};
 
 use super::listed_pods::{serve_pod, write_kubeconfig};
@@ -569,6 +569,15 @@ fn only_helms_report_of_a_download_is_skipped() {
         env.write("web.yaml", &input);
         env.quorate(&["audit", "web.yaml"]).exits(1).notes("1 of 1 images did not pass");
     }
+
+    // `kubectl` reads UTF-16, so such a file in a folder is never skipped.
+    std::fs::create_dir(env.path("saved")).unwrap();
+    let utf_16 = encode_as_powershell(&format!("{report}---\n{pod}"));
+    env.write("saved/web.yaml", &utf_16);
+    env.quorate(&["audit", "saved"]).exits(1).notes("1 of 1 images did not pass");
+    env.quorate(&["audit", "--pin", "saved"]).exits(2).notes("it is UTF-16LE");
+    env.write("saved/web.yaml", [&utf_16[..], b"a"].concat());
+    env.quorate(&["audit", "saved"]).exits(2).notes("is not valid UTF-16LE");
 
     for (input, number) in [
         (report.to_owned(), 1),

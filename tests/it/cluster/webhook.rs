@@ -16,7 +16,7 @@ use quorate_bed::{Fault, FaultAction, Tuf, client};
 use quorate_support::waiting::{poll_until, wait_for_expiry};
 use quorate_support::webhook_client::{WEBHOOK_SERVICE_NAME, WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_process::WebhookProcess;
-use quorate_support::{AMD64, OTHER_NAR_HASH, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, ProgramOutput, TestEnv, encode_as_powershell};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
@@ -641,8 +641,13 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
     manifests(&["--ca-file", "missing.crt"], &[]).exits(2).fails_with("missing.crt");
     manifests(&["--ca-file", "company/ca.key"], &[]).exits(2);
     let both = format!("{certificate}{}", fs::read_to_string(env.path("company/ca.key")).unwrap());
-    env.write("both.pem", both);
-    manifests(&["--ca-file", "both.pem"], &[]).exits(2).fails_with("private key");
+    let appended = [certificate.as_bytes(), &encode_as_powershell(&both)[2..]].concat();
+    for saved in [encode_as_powershell(&both), appended, both.into_bytes()] {
+        env.write("both.pem", saved);
+        manifests(&["--ca-file", "both.pem"], &[]).exits(2).fails_with("private key");
+    }
+    env.write("saved.pem", encode_as_powershell(&certificate));
+    manifests(&["--ca-file", "saved.pem"], &[]).exits(0);
     manifests(&["--creds", "gcp"], &[]).exits(2).fails_with("quorate-registry");
     manifests(&["--timeout", "5s"], &[]).exits(2).fails_with("has no effect");
     // Variables are for all commands of a job.

@@ -2,7 +2,7 @@
 
 use quorate_bed::image::Image;
 use quorate_bed::{Bystander, CannedResponse, ClosedPort, Fault, FaultAction};
-use quorate_support::{AMD64, ARM64, TestEnv};
+use quorate_support::{AMD64, ARM64, TestEnv, encode_as_powershell};
 
 /// Asserts the exit code and the message, and that nothing was written or logged.
 #[track_caller]
@@ -125,6 +125,13 @@ fn malformed_policies() {
     ] {
         env.write("bad.toml", bad);
         assert_refused(&env, &verify, 2, says);
+    }
+    let utf_16 = encode_as_powershell(&good);
+    for (bad, cause) in
+        [([good.as_bytes(), &utf_16[2..]].concat(), "PowerShell's `>>`"), (utf_16, "it is UTF-16LE")]
+    {
+        env.write("bad.toml", bad);
+        env.quorate(&verify).exits(2).fails_with("`bad.toml` is not UTF-8").notes(cause);
     }
     assert_refused(
         &env,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, RegistryOptions};
 use quorate_support::waiting::{wait_until, with_rising_timeout};
 use quorate_support::webhook_replica::WebhookReplica;
-use quorate_support::{ProgramOutput, TestEnv, clean_command};
+use quorate_support::{ProgramOutput, TestEnv, clean_command, encode_as_powershell};
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 
@@ -217,6 +217,13 @@ fn logins_of_other_tools_are_found() {
         assert_eq!(run.code, 0, "{name}: {}", run.stderr);
         assert_no_secret_shown(&run, &[PASSWORD]);
     }
+    env.write("containers/auth.json", "");
+    env.write("config.json", encode_as_powershell(&good));
+    assemble(&env, &[], &[]).exits(0);
+    env.write("config.json", [good.as_bytes(), b"\n\xfc"].concat());
+    let damaged = assemble(&env, &[], &[]).exits(3).notes("config.json").notes("line 2 is not valid UTF-8");
+    assert_no_secret_shown(&damaged, &[PASSWORD]);
+
     let with_line_end = format!("{USER}:{PASSWORD}\r\n");
     env.write("config.json", &stale);
     assemble(&env, &["--creds-env", "LOGIN"], &[("LOGIN", &with_line_end)]).exits(0);

@@ -12,7 +12,7 @@ use quorate_bed::image::Image;
 use quorate_bed::{
     Auth, CannedResponse, ClosedPort, Fault, FaultAction, Registry, RegistryOptions, TlsAuthority, Tuf,
 };
-use quorate_support::{AMD64, COMMIT, NAR_HASH, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, COMMIT, NAR_HASH, ProgramOutput, TestEnv, encode_as_powershell};
 
 use super::proxy_server::Proxy;
 
@@ -234,6 +234,8 @@ fn a_ca_file_may_have_any_usual_format() {
     for file in [
         data_encoding::BASE64.decode(base64.as_bytes()).unwrap(),
         format!("\u{feff}{}", pem.replace('\n', "\r\n")).into_bytes(),
+        encode_as_powershell(&pem),
+        [b"# M\xfcller, in Latin-1\n", pem.as_bytes()].concat(),
         format!("subject=CN = registry.example\n{}{pem}", TlsAuthority::generate("other.example").root_pem())
             .into(),
     ] {
@@ -241,6 +243,11 @@ fn a_ca_file_may_have_any_usual_format() {
         read_images(&env, "registry.example", &["--ca-file", "ca.crt"], &[("HTTPS_PROXY", &proxy.url)])
             .exits(0);
     }
+
+    env.write("ca.crt", &encode_as_powershell(&pem)[2..]);
+    read_images(&env, "registry.example", &["--ca-file", "ca.crt"], &[("HTTPS_PROXY", &proxy.url)])
+        .exits(3)
+        .notes("ca.crt: it contains no readable certificate, and line 1 has a NUL character");
 }
 
 /// A registry that is set up for docker or podman needs no further setup.

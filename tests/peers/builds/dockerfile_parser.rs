@@ -12,6 +12,7 @@ use proptest::test_runner::TestRunner;
 use quorate_diagnosis::dockerfile::parse_instructions;
 use quorate_support::clean_command;
 use quorate_support::peers::{Peer, Peers};
+use quorate_types::encoding::decode_text;
 use serde_json::{Value, json};
 
 const RANDOM_FILES: usize = 20_000;
@@ -122,7 +123,7 @@ fn compare_accepted_files(parser: &Path, files: &[String]) -> Vec<Value> {
 }
 
 fn read_as_json(dockerfile: &str) -> Value {
-    let instructions = parse_instructions(dockerfile).into_iter();
+    let instructions = parse_instructions(&decode_text(dockerfile.as_bytes()).into_lossy()).into_iter();
     instructions
         .map(|step| {
             json!({

@@ -26,3 +26,8 @@ pub use run::{
 };
 pub use snapshot::hide_times;
 pub use test_env::*;
+
+/// A text as PowerShell's `>` writes it: UTF-16 with a byte order mark.
+pub fn encode_as_powershell(text: &str) -> Vec<u8> {
+    format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect()
+}

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_system::files;
+use quorate_types::encoding::decode_text;
 use tokio::io::AsyncReadExt as _;
 
 use super::secret::Secret;
@@ -81,17 +82,17 @@ impl AuthConfigLocation {
     }
 
     /// The content of the place; `None` if a default file is missing.
-    pub(super) async fn read(&self) -> Result<Option<Vec<u8>>, String> {
+    pub(super) async fn read(&self) -> Result<Option<String>, String> {
         match self {
-            Self::Variable(value) => Ok(Some(value.expose().as_bytes().to_vec())),
+            Self::Variable(value) => decode_config(Ok(value.expose().into())),
             Self::DefaultFile(path) => match read_auth_file(path).await {
                 // The name is too long if `DOCKER_CONFIG` has the content of the file, which no message may repeat.
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidFilename) => {
                     Ok(None)
                 }
-                read => check_size(read),
+                read => decode_config(read),
             },
-            Self::NamedFile(path) => check_size(read_auth_file(path).await),
+            Self::NamedFile(path) => decode_config(read_auth_file(path).await),
         }
     }
 }
@@ -102,10 +103,10 @@ async fn read_auth_file(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn check_size(read: std::io::Result<Vec<u8>>) -> Result<Option<Vec<u8>>, String> {
+fn decode_config(read: std::io::Result<Vec<u8>>) -> Result<Option<String>, String> {
     match read {
         Ok(bytes) if bytes.len() as u64 > MAX_AUTH_FILE_BYTES => Err("it is larger than 1 MiB".to_owned()),
-        Ok(bytes) => Ok(Some(bytes)),
+        Ok(bytes) => decode_text(&bytes).into_intact().map(Some).map_err(|error| error.to_string()),
         Err(error) => Err(error.to_string()),
     }
 }

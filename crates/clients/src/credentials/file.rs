@@ -12,8 +12,6 @@ use serde_json::Value;
 use super::program::HelperResults;
 use super::secret::{Login, Secret};
 
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
-
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct RawDockerConfig {
@@ -37,17 +35,16 @@ struct RawAuthEntry {
 /// The login for `repository`, and the key of its entry. Entries without a usable login are skipped; the
 /// error lists them if no other entry matches.
 pub(super) async fn find_login_in_config(
-    bytes: &[u8],
+    text: &str,
     repository: &Repository,
     helper_results: &mut HelperResults,
 ) -> Result<Option<(String, Login)>, String> {
-    let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
-    if bytes.trim_ascii().is_empty() {
+    if text.trim_ascii().is_empty() {
         return Ok(None);
     }
 
     // The parser's message could contain a secret from the file.
-    let config: RawDockerConfig = serde_json::from_slice(bytes).map_err(|error| {
+    let config: RawDockerConfig = serde_json::from_str(text).map_err(|error| {
         let line = error.line();
         let column = error.column();
         format!("it is not a docker or podman configuration file (line {line}, column {column})")
@@ -97,7 +94,7 @@ pub(super) async fn find_login_in_config(
         }
     }
 
-    if let Some(key) = find_key_outside_auths(bytes, repository) {
+    if let Some(key) = find_key_outside_auths(text, repository) {
         problems
             .push(format!("the entry `{key}` has the old form of `.dockercfg`, and must be inside `auths`"));
     }
@@ -114,21 +111,20 @@ fn find_missing_field(entry: &Value) -> Option<&'static str> {
     }
 }
 
-fn find_key_outside_auths(bytes: &[u8], repository: &Repository) -> Option<String> {
-    let top_level: BTreeMap<String, Value> = serde_json::from_slice(bytes).ok()?;
+fn find_key_outside_auths(text: &str, repository: &Repository) -> Option<String> {
+    let top_level: BTreeMap<String, Value> = serde_json::from_str(text).ok()?;
     top_level.into_keys().find(|key| normalize_auth_key(key) == repository.host())
 }
 
-/// The entries of `auths`. Empty if the bytes are not a configuration.
-fn parse_entries(bytes: &[u8]) -> BTreeMap<String, Value> {
-    let config =
-        serde_json::from_slice::<RawDockerConfig>(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes));
+/// The entries of `auths`. Empty if the text is not a configuration.
+fn parse_entries(text: &str) -> BTreeMap<String, Value> {
+    let config = serde_json::from_str::<RawDockerConfig>(text);
     config.ok().and_then(|config| config.auths).unwrap_or_default()
 }
 
 /// A configuration with only the entries that contain a login. `None` if there is no such entry.
-pub(super) fn extract_logins(bytes: &[u8]) -> Option<Secret> {
-    let mut entries = parse_entries(bytes);
+pub(super) fn extract_logins(text: &str) -> Option<Secret> {
+    let mut entries = parse_entries(text);
     entries.retain(|_, entry| matches!(parse_auth_entry(entry), Ok(Some(_))));
     if entries.is_empty() {
         return None;
@@ -138,9 +134,9 @@ pub(super) fn extract_logins(bytes: &[u8]) -> Option<Secret> {
 }
 
 /// The passwords and tokens of a configuration.
-pub(super) fn list_secrets(bytes: &[u8]) -> Vec<Secret> {
+pub(super) fn list_secrets(text: &str) -> Vec<Secret> {
     let logins =
-        parse_entries(bytes).into_values().filter_map(|entry| parse_auth_entry(&entry).ok().flatten());
+        parse_entries(text).into_values().filter_map(|entry| parse_auth_entry(&entry).ok().flatten());
     logins.filter_map(Login::into_secret).collect()
 }
 

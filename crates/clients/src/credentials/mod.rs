@@ -137,7 +137,7 @@ impl Credentials {
         let mut problems = Vec::new();
         for location in &self.config_locations {
             let found = match location.read().await {
-                Ok(Some(bytes)) => file::find_login_in_config(&bytes, repository, helper_results).await,
+                Ok(Some(text)) => file::find_login_in_config(&text, repository, helper_results).await,
                 Ok(None) => Ok(None),
                 Err(why) => Err(why),
             };

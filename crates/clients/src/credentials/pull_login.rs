@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use quorate_types::encoding::decode_text;
 use quorate_types::error::Error;
 
 use super::config_location::AuthConfigLocation;
@@ -29,8 +30,8 @@ impl PullLogin {
         };
 
         let file = if path.is_dir() { path.join("config.json") } else { path.to_owned() };
-        let bytes = AuthConfigLocation::NamedFile(file.clone()).read().await.map_err(unusable)?;
-        let config = file::extract_logins(&bytes.unwrap_or_default());
+        let text = AuthConfigLocation::NamedFile(file.clone()).read().await.map_err(unusable)?;
+        let config = file::extract_logins(&text.unwrap_or_default());
         Ok(Self { path: file, config: config.ok_or_else(|| unusable("it contains no login".to_owned()))? })
     }
 
@@ -75,5 +76,5 @@ fn contains_login(text: &str, secret: &Secret) -> bool {
         1..MIN_SEARCHED_LENGTH => text.split([':', '@', '=', ' ', '\n']).any(|part| part == word),
         _ => text.contains(word),
     };
-    is_plain || file::list_secrets(text.as_bytes()).contains(secret)
+    is_plain || file::list_secrets(&decode_text(text.as_bytes()).into_lossy()).contains(secret)
 }

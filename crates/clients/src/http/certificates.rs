@@ -8,10 +8,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_types::encoding::decode_text;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_name;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, Error, OtherError, RootCertStore};
@@ -35,21 +36,28 @@ pub(super) struct TlsCertificates {
 
 type ClientCertificate = Arc<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>;
 
+/// The blocks of a PEM file, at least one. The text between them may be damaged, because bundles have comments in Latin-1.
+fn parse_pem_file<T: PemObject>(bytes: &[u8], kind: &str) -> Result<Vec<T>, String> {
+    let text = decode_text(bytes);
+    let blocks: Result<Vec<T>, _> = T::pem_slice_iter(text.clone().into_lossy().as_bytes()).collect();
+
+    match (blocks, text.into_intact()) {
+        (Ok(blocks), _) if !blocks.is_empty() => Ok(blocks),
+        (_, Err(damage)) => Err(format!("it contains no readable {kind}, and {damage}")),
+        (Ok(_), Ok(_)) => Err(format!("it contains no {kind}")),
+        (Err(error), Ok(_)) => Err(error.to_string()),
+    }
+}
+
 impl TlsCertificates {
     /// Reads a CA file: certificates in PEM, or one in DER.
     pub(super) fn read_ca_file(path: &Path) -> Result<Self, String> {
         let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-        let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
         let certificates = if Certificate::from_der(&bytes).is_ok() {
             vec![CertificateDer::from(bytes)]
         } else {
-            CertificateDer::pem_slice_iter(text)
-                .collect::<Result<Vec<_>, _>>()
-                .map_err(|error| error.to_string())?
+            parse_pem_file(&bytes, "certificate")?
         };
-        if certificates.is_empty() {
-            return Err("it contains no certificate".to_owned());
-        }
 
         let authorities: Vec<_> =
             certificates.iter().filter(|one| !is_server_certificate(one)).cloned().collect();
@@ -81,8 +89,11 @@ impl TlsCertificates {
                 Some("cert") => {
                     let chain = Self::read_ca_file(&file).map_err(|why| describe_failure(&file, &why))?.all;
                     let key_file = file.with_extension("key");
-                    let private_key = PrivateKeyDer::from_pem_file(&key_file)
-                        .map_err(|error| describe_failure(&key_file, &error))?;
+                    let private_key = std::fs::read(&key_file)
+                        .map_err(|error| error.to_string())
+                        .and_then(|bytes| parse_pem_file(&bytes, "private key"))
+                        .map_err(|why| describe_failure(&key_file, &why))?
+                        .swap_remove(0);
                     self.client = Some(Arc::new((chain, private_key)));
                 }
                 _ => {}

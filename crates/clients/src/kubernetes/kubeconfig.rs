@@ -7,9 +7,9 @@ use quorate_cluster::kubeconfig::{
     KubeContext, KubeUser, KubeconfigError, KubeconfigFile, PemSource, select_context,
 };
 use quorate_system::files;
+use quorate_types::encoding::decode_text;
 use quorate_types::error::Error;
 use quorate_types::printed_command::{PrintedCommand, quote_for_shell};
-use quorate_types::text::decode_byte_order_mark;
 use url::Url;
 
 use super::exec_plugin::run_credential_plugin;
@@ -104,7 +104,7 @@ fn read_kubeconfig(path: &Path) -> Result<KubeconfigFile, Error> {
         );
     }
 
-    let text = String::from_utf8_lossy(&decode_byte_order_mark(read_login_file(path)?)).into_owned();
+    let text = decode_text(&read_login_file(path)?).into_lossy();
     Ok(KubeconfigFile { path: path.to_owned(), text })
 }
 

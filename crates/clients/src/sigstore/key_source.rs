@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_system::files;
 use quorate_system::process::describe_program;
+use quorate_types::encoding::decode_text;
 use quorate_verify::attestation::pem;
 
 use crate::credentials::describe_unset_variable;
@@ -72,13 +73,15 @@ impl KeySource {
 
     /// Reads the secret. Errors never contain a part of it.
     pub(super) fn read_secret(&self) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
-        let read_text_file =
-            |path: &Path| Ok(pem::decode_key_file(files::read_file(path)?).ok_or("it is not text")?);
+        let read_text_file = |path: &Path| {
+            Ok(pem::decode_key_file(&files::read_file(path)?)
+                .map_err(|why| format!("it is not text: {why}"))?)
+        };
 
         match self {
             Self::File(path) => read_text_file(path),
             Self::Environment(name) => {
-                let value = read_secret_variable(name)?;
+                let value = decode_text(read_secret_variable(name)?.as_bytes()).into_lossy();
                 // A GitLab variable of the type "file" contains the path of the secret.
                 let path_in_value = Path::new(value.trim());
                 if path_in_value.is_absolute() && path_in_value.is_file() {
@@ -108,17 +111,17 @@ pub(super) fn read_secret_variable(name: &str) -> Result<String, String> {
 /// Extracts an identity token from plain text, base64, or the `value` of a runner's JSON response. Removes
 /// surrounding quotes and whitespace.
 pub(super) fn extract_token(text: &str) -> String {
-    let unquote = |text: &str| {
-        text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\'')).to_owned()
-    };
+    let unquote =
+        |text: &str| text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | '\'')).to_owned();
 
-    let text = unquote(text);
+    let text = unquote(&decode_text(text.as_bytes()).into_lossy());
     if let Ok(serde_json::Value::Object(answer)) = serde_json::from_str(&text) {
         return answer.get("value").and_then(|value| value.as_str()).map_or(text, unquote);
     }
 
     let decoded = if text.contains('.') { None } else { pem::decode_lenient_base64(&text) };
-    let decoded = decoded.and_then(|bytes| String::from_utf8(bytes).ok()).map(|token| unquote(&token));
+    let decoded =
+        decoded.and_then(|bytes| decode_text(&bytes).into_intact().ok()).map(|token| unquote(&token));
     decoded.filter(|token| looks_like_token(token)).unwrap_or(text)
 }
 

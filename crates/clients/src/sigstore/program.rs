@@ -43,7 +43,7 @@ impl SigningProgram {
             Error::invalid_request(format!("`{shown_path} public` did not print the public key: {why}"))
                 .hint(PROTOCOL_HINT)
         };
-        let text = pem::decode_key_file(printed).ok_or_else(|| no_public_key("it is not text".to_owned()))?;
+        let text = pem::decode_key_file(&printed).map_err(|_| no_public_key("it is not text".to_owned()))?;
         let public = PublicKey::from_text(&text).map_err(|error| no_public_key(error.to_string()))?;
         if public.algorithm() != KeyAlgorithm::EcdsaP256 {
             return Err(no_public_key("it is not an ECDSA P-256 key".to_owned()));

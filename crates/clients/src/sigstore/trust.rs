@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use quorate_system::messages::{Messages, NoMessages};
 use quorate_system::{clock, files};
+use quorate_types::encoding::decode_text;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
-use quorate_types::text::decode_byte_order_mark;
 use quorate_verify::attestation::trust::TrustError;
 use quorate_verify::attestation::{LogOperators, SigstoreTrust, TransparencyRequirement};
 use quorate_verify::policy::{Policy, TrustRule, TrustedRootSource};
@@ -259,7 +259,7 @@ impl TrustedRootLoader {
         let (url, initial_root) = match source {
             TrustedRootLocation::File(path) => return TrustFiles::read_root_file(path),
             TrustedRootLocation::CommittedFile(path, bytes) => {
-                return Ok(TrustFiles::from_file(path, bytes.clone()));
+                return TrustFiles::from_file(path, bytes);
             }
             TrustedRootLocation::Json(bytes) => return Ok(TrustFiles::from_policy(bytes)),
             TrustedRootLocation::Instance(instance) => {
@@ -376,12 +376,17 @@ impl TrustFiles {
         let bytes = files::read_file(path).map_err(|error| {
             Error::undecided(format!("cannot read the trusted root `{}`", path.display())).caused_by(error)
         })?;
-        Ok(Self::from_file(path, bytes))
+        Self::from_file(path, &bytes)
     }
 
-    fn from_file(path: &Path, bytes: Vec<u8>) -> Self {
+    fn from_file(path: &Path, bytes: &[u8]) -> Result<Self, Error> {
         let description = format!("`{}`", path.display());
-        Self { trusted_root: decode_byte_order_mark(bytes), signing_config: None, description, tuf_url: None }
+        let json = decode_text(bytes).into_intact().map_err(|error| {
+            Error::invalid_request(format!("the trusted root {description} cannot be used"))
+                .caused_by(error)
+                .hint(MALFORMED_ROOT_HINT)
+        })?;
+        Ok(Self { trusted_root: json.into_bytes(), signing_config: None, description, tuf_url: None })
     }
 
     fn from_policy(root: &[u8]) -> Self {

@@ -3,7 +3,6 @@
 //! kaniko write `REPOSITORY@DIGEST`.
 
 use quorate_types::oci::{Digest, Repository};
-use quorate_types::text::decode_byte_order_mark;
 
 use super::{HandoverFileError, ImageSource, StatedImageProperties};
 
@@ -13,17 +12,16 @@ use super::{HandoverFileError, ImageSource, StatedImageProperties};
 /// When neither the name nor the content is a digest, or they are different digests.
 pub fn parse_digest_file(
     name: &str,
-    content: Vec<u8>,
+    content: &str,
     repository: &Repository,
 ) -> Result<ImageSource, HandoverFileError> {
-    let content = decode_byte_order_mark(content);
-    let content = String::from_utf8_lossy(content.trim_ascii());
+    let content = content.trim_ascii();
     if content.is_empty() {
         return parse_digest_file_name(name, 0, repository);
     }
 
     // The message does not repeat the content, because a file that is there by mistake may be a secret.
-    let digest = parse_digest_line(&content)
+    let digest = parse_digest_line(content)
         .ok_or_else(|| HandoverFileError::new("its content is not one digest, such as `sha256:5f1c…`"))?;
     if format!("sha256:{name}").parse().is_ok_and(|named: Digest| named != digest) {
         return Err(HandoverFileError::new("its name and its content are different digests"));
@@ -69,7 +67,11 @@ mod tests {
     use super::*;
 
     fn parse_place(name: &str, content: &[u8]) -> Option<String> {
-        let source = parse_digest_file(name, content.to_vec(), &"r.example/app".parse().unwrap());
+        let source = parse_digest_file(
+            name,
+            &quorate_types::encoding::decode_text(content).into_lossy(),
+            &"r.example/app".parse().unwrap(),
+        );
         source.ok().map(|source| source.place.to_string())
     }
 

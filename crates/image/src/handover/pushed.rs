@@ -3,7 +3,6 @@
 
 use quorate_types::oci::json::JsonShape;
 use quorate_types::oci::{Digest, Repository, json};
-use quorate_types::text::decode_byte_order_mark;
 use serde::Deserialize;
 
 use super::descriptor::{NOT_PUSHED_MESSAGE, is_metadata_without_image};
@@ -34,13 +33,12 @@ impl PushedImageId {
     ///
     /// # Errors
     /// When the file has neither format, or names no image.
-    pub fn parse(bytes: Vec<u8>) -> Result<Self, HandoverFileError> {
-        let bytes = decode_byte_order_mark(bytes);
-        if let Some(id) = std::str::from_utf8(&bytes).ok().and_then(|text| text.trim().parse().ok()) {
+    pub fn parse(text: &str) -> Result<Self, HandoverFileError> {
+        if let Ok(id) = text.trim().parse() {
             return Ok(Self::Config(id));
         }
 
-        let value = json::parse_strict(&bytes, &JsonShape::Any).map_err(HandoverFileError::new)?;
+        let value = json::parse_strict(text.as_bytes(), &JsonShape::Any).map_err(HandoverFileError::new)?;
         if is_metadata_without_image(&value) && value.get("containerimage.config.digest").is_none() {
             return Err(HandoverFileError::new(NOT_PUSHED_MESSAGE));
         }
@@ -68,7 +66,7 @@ mod tests {
     #[test]
     fn the_config_digest_or_the_pushed_manifest_is_found() {
         let (one, other) = (Digest::of(b"1"), Digest::of(b"2"));
-        let parse = |text: String| PushedImageId::parse(text.into_bytes());
+        let parse = |text: String| PushedImageId::parse(&text);
         assert_eq!(parse(format!("{one}\n")), Ok(PushedImageId::Config(one)));
         let whole = format!(
             r#"{{"buildx.build.ref":"b/b0/1","containerimage.config.digest":"{one}","containerimage.digest":"{other}"}}"#

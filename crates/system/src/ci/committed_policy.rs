@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_types::encoding::require_utf8;
 use quorate_types::error::Error;
 use quorate_verify::policy::{Policy, PolicyError};
 
@@ -95,7 +96,7 @@ pub async fn has_uncommitted_policy(checkout: &CheckoutFolders, path: &Path, use
 async fn read_policy_text(commit: CommitFiles<'_>, path: &Path) -> Result<String, Error> {
     let shown = path.display();
     match commit.read(path).await {
-        CommitFile::Content(bytes) => String::from_utf8(bytes).map_err(|error| {
+        CommitFile::Content(bytes) => require_utf8(&bytes).map_err(|error| {
             Error::invalid_request(format!("the policy `{shown}` of {} is not UTF-8", commit.describe())).caused_by(error)
         }),
         CommitFile::Outside(_) => Err(Error::invalid_request(format!("the policy `{shown}` is outside the checkout, so no commit has it"))

@@ -10,7 +10,6 @@ use quorate_image::handover::{
 };
 use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Tag};
-use quorate_types::text::decode_byte_order_mark;
 
 use crate::files;
 
@@ -38,10 +37,10 @@ pub fn read_digest_folder(folder: &Path, repository: &Repository) -> Result<Vec<
 
 fn read_digest_file(path: &Path, repository: &Repository) -> Result<ImageSource, Error> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let content = files::read_file(path).map_err(|error| digest_file_error(path, error))?;
+    let content = files::read_text(path).map_err(|error| digest_file_error(path, error))?;
 
     let source =
-        parse_digest_file(&name, content, repository).map_err(|error| digest_file_error(path, error))?;
+        parse_digest_file(&name, &content, repository).map_err(|error| digest_file_error(path, error))?;
     Ok(with_stating_file(path, source))
 }
 
@@ -145,8 +144,8 @@ pub fn read_docker_metadata(repository: &Repository) -> Result<DockerMetadata, E
 }
 
 fn read_build_output(path: &Path) -> Result<Vec<u8>, Error> {
-    files::read_file(path)
-        .map(decode_byte_order_mark)
+    files::read_text(path)
+        .map(String::into_bytes)
         .map_err(|error| read_error(format!("cannot read `{}`", path.display()), error))
 }
 

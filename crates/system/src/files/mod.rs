@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_cluster::{ClusterSettings, EnforcementMode};
+use quorate_types::encoding::{decode_text, require_utf8};
 use quorate_types::error::Error;
 use quorate_types::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
 use quorate_types::oci::pack::ImageParts;
@@ -33,6 +34,15 @@ pub(crate) const FILE_TOO_LARGE: &str = "the file is larger than 4 MiB";
 /// When it cannot be read, or is larger than 4 MiB.
 pub fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
     read_within_limit(File::open(path)?)
+}
+
+/// Reads a text file that people save.
+///
+/// # Errors
+/// When it cannot be read, is larger than 4 MiB, or its text is damaged.
+pub fn read_text(path: &Path) -> std::io::Result<String> {
+    let text = decode_text(&read_file(path)?).into_intact();
+    text.map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
 }
 
 /// Reads stdin.
@@ -115,7 +125,7 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
             Error::invalid_request(format!("`{shown_path}` is not a policy, but {content}")).hint(hint)
         );
     }
-    let text = String::from_utf8(bytes).map_err(|error| {
+    let text = require_utf8(&bytes).map_err(|error| {
         Error::invalid_request(format!("the policy `{shown_path}` is not UTF-8")).caused_by(error)
     })?;
 
@@ -158,7 +168,8 @@ fn recognize_wrong_download(bytes: &[u8]) -> Option<(&'static str, &'static str)
     const USE_LFS: &str =
         "in a checkout, run `git lfs pull`. On a forge, use the button that downloads the file";
 
-    let start = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).trim_ascii_start();
+    let text = decode_text(bytes).into_lossy();
+    let start = text.as_bytes().trim_ascii_start();
     match start {
         [b'<', b'!' | b'?' | b'h' | b'H', ..] => Some(("a web page", USE_RAW_FILE)),
         [b'{', ..] => Some(("JSON, such as the response of an API", USE_RAW_FILE)),
@@ -193,7 +204,7 @@ pub fn read_cluster_text(path: &Path) -> Result<String, Error> {
     let bytes = read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read the cluster's file `{shown_path}`")).caused_by(error)
     })?;
-    String::from_utf8(bytes).map_err(|error| {
+    require_utf8(&bytes).map_err(|error| {
         Error::invalid_request(format!("the cluster's file `{shown_path}` is not UTF-8")).caused_by(error)
     })
 }

@@ -1,11 +1,13 @@
 //! Lenient reading of PEM keys, in the forms that secret stores, environment files and cloud consoles leave.
 //! Only for keys that users supply, never for signed data.
+//!
+//! The reader of `rustls-pki-types` needs each boundary on its own line, so it cannot replace this code.
 
 use std::borrow::Cow;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
-use quorate_types::text::decode_byte_order_mark;
+use quorate_types::encoding::{TextError, decode_text};
 
 const BEGIN_MARKER: &str = "-----BEGIN ";
 /// The first byte of every key in DER.
@@ -29,7 +31,7 @@ const BASE64_GROUP_CHARS: usize = 4;
 /// - base64 of a PEM block
 /// - only the body of a PEM block, which becomes a block with this `label`, such as `PUBLIC KEY`
 pub fn normalize_pem_block<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
-    let unquoted = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\''));
+    let unquoted = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | '\''));
     if unquoted.contains(BEGIN_MARKER) {
         return normalize_pem(unquoted).into();
     }
@@ -38,7 +40,7 @@ pub fn normalize_pem_block<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
         Some(der) if der.first() == Some(&DER_SEQUENCE) && der.len() >= MIN_KEY_BYTES => {
             encode_pem_block(label, &der).into()
         }
-        Some(bytes) => match String::from_utf8(bytes) {
+        Some(bytes) => match decode_text(&bytes).into_intact() {
             Ok(pem) if pem.contains(BEGIN_MARKER) => normalize_pem(&pem).into(),
             _ => text.into(),
         },
@@ -61,7 +63,8 @@ fn has_encoded_private_pem_block(text: &str) -> bool {
     };
 
     let mut decoded = (0..BASE64_GROUP_CHARS).filter_map(groups_from).filter_map(decode_lenient_base64);
-    decoded.any(|bytes| has_private_pem_block(&String::from_utf8_lossy(&bytes)))
+    // After the name of a folder, UTF-16 does not begin with its byte order mark. Without its NULs, PEM is ASCII.
+    decoded.any(|bytes| has_private_pem_block(&String::from_utf8_lossy(&bytes).replace('\0', "")))
 }
 
 fn has_private_pem_body(text: &str) -> bool {
@@ -102,14 +105,11 @@ fn skip_sequence_header(der: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// The text of a key file in UTF-8 or UTF-16. A key in DER becomes base64. `None` for other bytes.
-pub fn decode_key_file(bytes: Vec<u8>) -> Option<String> {
-    match String::from_utf8(decode_byte_order_mark(bytes)) {
-        Ok(text) => Some(text),
-        Err(error) if error.as_bytes().first() == Some(&DER_SEQUENCE) => {
-            Some(STANDARD.encode(error.as_bytes()))
-        }
-        Err(_) => None,
+/// The text of a key file. A key in DER becomes base64.
+pub fn decode_key_file(bytes: &[u8]) -> Result<String, TextError> {
+    match decode_text(bytes).into_intact() {
+        Err(_) if bytes.first() == Some(&DER_SEQUENCE) => Ok(STANDARD.encode(bytes)),
+        text => text,
     }
 }
 
@@ -173,6 +173,10 @@ mod tests {
         [&[DER_SEQUENCE, 0x59][..], &[7; 89]].concat()
     }
 
+    fn encode_as_powershell(text: &str) -> Vec<u8> {
+        format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect()
+    }
+
     fn restore_and_decode(text: &str) -> Option<Vec<u8>> {
         let pem = normalize_pem_block(text, LABEL);
         let base64 =
@@ -195,12 +199,12 @@ mod tests {
             ("one line", pem.replace('\n', "")),
             ("indented", pem.replace('\n', "\n    ")),
             ("quoted", format!("\"{}\"\n", pem.trim_end())),
-            ("byte order mark", format!("\u{feff}{pem}")),
             ("text before it", format!("of garnix\n{pem}")),
             ("base64", encoded.clone()),
             ("base64 without padding", encoded.trim_end_matches('=').to_owned()),
             ("base64 on lines", encoded.replace("LS0t", "LS0t\n")),
             ("base64 for URLs", encoded.replace('+', "-").replace('/', "_")),
+            ("base64 of UTF-16", STANDARD.encode(encode_as_powershell(&pem))),
             ("base64 of \\n", STANDARD.encode(pem.replace('\n', "\\n"))),
             ("the body in quotes", format!("'{body}'\n")),
             ("only the body", body),
@@ -233,6 +237,7 @@ mod tests {
                 pem.replace('\n', "\\n"),
                 lines.join(" "),
                 lines.concat(),
+                STANDARD.encode(encode_as_powershell(&pem)),
                 body.join(" "),
             ] {
                 for start in ["", "verify --key=", "env:", "../", "a/", "ci/", "key/", "/run/secrets/"] {
@@ -270,11 +275,12 @@ mod tests {
         let utf_16 = |write: fn(u16) -> [u8; 2], byte_order_mark: [u8; 2]| {
             byte_order_mark.into_iter().chain(pem.encode_utf16().flat_map(write)).collect::<Vec<u8>>()
         };
-        assert_eq!(decode_key_file(utf_16(u16::to_le_bytes, [0xff, 0xfe])).as_ref(), Some(&pem));
-        assert_eq!(decode_key_file(utf_16(u16::to_be_bytes, [0xfe, 0xff])).as_ref(), Some(&pem));
+        assert_eq!(decode_key_file(&utf_16(u16::to_le_bytes, [0xff, 0xfe])).as_ref(), Ok(&pem));
+        assert_eq!(decode_key_file(&utf_16(u16::to_be_bytes, [0xfe, 0xff])).as_ref(), Ok(&pem));
         let der = [&[DER_SEQUENCE, 0x59][..], &[0xfe; 89]].concat();
-        assert_eq!(restore_and_decode(&decode_key_file(der.clone()).unwrap()), Some(der));
-        assert_eq!(decode_key_file(vec![0xc0, 0xc1]), None);
+        assert_eq!(restore_and_decode(&decode_key_file(&der).unwrap()), Some(der));
+        assert_eq!(decode_key_file(format!("\u{feff}{pem}").as_bytes()).as_ref(), Ok(&pem));
+        assert_eq!(decode_key_file(&[0xc0, 0xc1]), Err(TextError::Damaged { line: 1, encoding: "UTF-8" }));
     }
 
     proptest! {
@@ -294,8 +300,8 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_text_or_none(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
-            let _ = decode_key_file(bytes);
+        fn any_bytes_are_text_or_an_error(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
+            let _ = decode_key_file(&bytes);
         }
     }
 }

@@ -186,7 +186,7 @@ impl FromStr for LogPolicy {
     fn from_str(text: &str) -> Result<Self, LogPolicyError> {
         let mut parser = LogPolicyParser::default();
         let mut last_line = 0;
-        for (line, text) in (1..).zip(text.strip_prefix('\u{feff}').unwrap_or(text).lines()) {
+        for (line, text) in (1..).zip(text.lines()) {
             parser.parse_line(text).map_err(|problem| LogPolicyError { line, problem })?;
             last_line = line;
         }

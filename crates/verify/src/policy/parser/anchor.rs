@@ -1,5 +1,6 @@
 //! Parses `[[anchor]]`.
 
+use quorate_types::encoding::decode_text;
 use quorate_types::fields;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, Reference, Repository};
@@ -118,7 +119,8 @@ fn read_log_policy(
 ) -> Result<(LogPolicy, LogKey, [Reference; 2]), PolicyError> {
     let to_error = |problem: String| table_error(table, problem);
     let bytes = read_file(file).map_err(to_error)?;
-    let text = String::from_utf8(bytes).map_err(|_| to_error(format!("`{file}` is not text")))?;
+    let text =
+        decode_text(&bytes).into_intact().map_err(|why| to_error(format!("`{file}` is not text: {why}")))?;
     let log: LogPolicy = text.parse().map_err(|error| to_error(format!("`{file}`: {error}")))?;
 
     let [key] = log.logs() else {

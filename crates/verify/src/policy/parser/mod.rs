@@ -147,7 +147,7 @@ fn parse_builder_tables(
         let table = format!("[[builder]] {:?}", builder.name);
 
         let read_key_file = |path: &str| -> Result<String, String> {
-            pem::decode_key_file(read_file(path)?).ok_or_else(|| format!("`{path}` is not PEM"))
+            pem::decode_key_file(&read_file(path)?).map_err(|why| format!("`{path}` is not PEM: {why}"))
         };
         builders.push(builder.parse(&table, read_key_file).map_err(|error| error.with_line(line))?);
         builder::check_builders_are_distinct(&builders).map_err(|error| error.with_line(line))?;

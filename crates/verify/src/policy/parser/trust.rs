@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
+use quorate_types::encoding::decode_text;
 use quorate_types::fields;
 use serde::Deserialize;
 
@@ -43,7 +44,11 @@ impl RawTrust {
         let mut load = |path: &str| read_file(path).map_err(|problem| table_error(table, problem));
         let source = match (self.trusted_root, self.tuf.as_deref(), self.tuf_root) {
             (None, None, None) => TrustedRootSource::Given,
-            (Some(path), None, None) => TrustedRootSource::Json(load(&path)?),
+            (Some(path), None, None) => {
+                let json = decode_text(&load(&path)?).into_intact();
+                let json = json.map_err(|why| table_error(table, format!("`{path}` is not text: {why}")))?;
+                TrustedRootSource::Json(json.into_bytes())
+            }
             (None, Some("public-good"), None) => TrustedRootSource::PublicGood,
             (None, Some("staging"), None) => TrustedRootSource::Staging,
             (None, Some(url), Some(path)) if url.starts_with("https://") || url.starts_with("http://") => {
