@@ -7,7 +7,7 @@ use ring::signature::{ECDSA_P256_SHA256_ASN1, ED25519, UnparsedPublicKey};
 use sigstore_crypto::KeyAlgorithm;
 use sigstore_types::DerPublicKey;
 
-use super::{p256_curve, pem};
+use super::pem;
 
 /// The DER before the uncompressed point in a P-256 `SubjectPublicKeyInfo` (RFC 5480).
 const P256_PREFIX: [u8; 26] = [
@@ -83,17 +83,12 @@ impl PublicKey {
 
     /// Reads a P-256 key from an uncompressed point: `0x04`, X, Y.
     pub fn from_p256_point(point: &[u8]) -> Result<Self, PublicKeyError> {
-        match (<[u8; P256_POINT_LEN]>::try_from(point), point) {
-            (Ok(whole), [4, coordinates @ ..]) => {
-                let (x, y) = coordinates.split_at(coordinates.len() / 2);
-                if p256_curve::is_on_p256_curve(x, y) {
-                    Ok(Self(CurvePoint::P256(whole)))
-                } else {
-                    Err(PublicKeyError::OffCurve)
-                }
-            }
-            _ => Err(PublicKeyError::Unsupported),
-        }
+        let Ok(whole @ [4, ..]) = <[u8; P256_POINT_LEN]>::try_from(point) else {
+            return Err(PublicKeyError::Unsupported);
+        };
+        // `ring` only checks the point when it verifies a signature, and then blames the signature.
+        p256::PublicKey::from_sec1_bytes(&whole).map_err(|_| PublicKeyError::OffCurve)?;
+        Ok(Self(CurvePoint::P256(whole)))
     }
 
     /// Reads an Ed25519 key from its 32 bytes.

@@ -11,7 +11,6 @@ pub mod key;
 pub mod log_entry;
 pub mod observed;
 pub mod operators;
-mod p256_curve;
 pub mod pem;
 pub mod predicate;
 pub mod provenance;
