@@ -1,42 +1,47 @@
 //! JSON with comments and commas at the end of lists, as editors and compilers take it for their settings.
 
+use jsonc_parser::tokens::Token;
+use jsonc_parser::{Scanner, ScannerOptions};
 use serde::de::IgnoredAny;
 
 /// A text, divided into plain JSON and its comments.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct JsonAndComments {
     pub(super) json: String,
     /// All comments, each followed by a line break.
     pub(super) comments: String,
+    first_comment_offset: Option<usize>,
 }
 
-/// Removes the comments, and the commas at the end of lists and objects.
-pub(super) fn split_json_and_comments(text: &str) -> JsonAndComments {
-    let mut json = String::with_capacity(text.len());
-    let mut comments = String::new();
-    let mut rest = text;
+/// Removes the comments, and the commas at the end of lists and objects. `None` if the text has other tokens than JSON.
+///
+/// `serde_json` must judge the rest: a more lenient parser could make `audit` skip a file in which `kubectl` finds an object.
+pub(super) fn split_json_and_comments(text: &str) -> Option<JsonAndComments> {
+    let mut parts = JsonAndComments::default();
+    let mut scanner = Scanner::new(text, &ScannerOptions::default());
+    let mut end = 0;
 
-    while let Some(first) = rest.chars().next() {
-        let comment_length = leading_comment_length(rest);
-        let length = if first == '"' { string_literal_length(rest) } else { first.len_utf8() };
-        let (part, after) = rest.split_at_checked(comment_length.unwrap_or(length)).unwrap_or((rest, ""));
+    while let Some(token) = scanner.scan().ok()? {
+        let start = scanner.token_start();
+        parts.json.push_str(text.get(end..start)?);
+        end = scanner.token_end();
+        let source = text.get(start..end)?;
 
-        if comment_length.is_some() {
-            comments.push_str(part);
-            comments.push('\n');
-        } else {
-            // Only a bracket looks back. Otherwise, a run of spaces would take quadratic time.
-            if matches!(first, '}' | ']')
-                && let Some(before_comma) = json.trim_end().strip_suffix(',')
-            {
-                json.truncate(before_comma.len());
-            }
-            json.push_str(part);
+        if matches!(token, Token::CommentLine(_) | Token::CommentBlock(_)) {
+            parts.first_comment_offset.get_or_insert(start);
+            parts.comments.extend([source, "\n"]);
+            continue;
         }
-        rest = after;
+        if matches!(token, Token::CloseBrace | Token::CloseBracket)
+            && let Some(before_comma) = parts.json.trim_end().strip_suffix(',')
+        {
+            parts.json.truncate(before_comma.len());
+        }
+        parts.json.push_str(source);
     }
 
-    JsonAndComments { json, comments }
+    parts.json.push_str(text.get(end..)?);
+    Some(parts)
 }
 
 /// The line of the first comment, if the text is JSON with comments.
@@ -44,39 +49,10 @@ pub(super) fn find_comment_in_json(text: &str) -> Option<usize> {
     if !text.trim_start().starts_with(['{', '[', '/']) {
         return None;
     }
-    serde_json::from_str::<IgnoredAny>(&split_json_and_comments(text).json).ok()?;
 
-    let mut rest = text;
-    while leading_comment_length(rest).is_none() {
-        let first = rest.chars().next()?;
-        rest = rest.get(if first == '"' { string_literal_length(rest) } else { first.len_utf8() }..)?;
-    }
-    Some(text.strip_suffix(rest)?.matches('\n').count() + 1)
-}
-
-/// The bytes of the comment at the beginning of a text, if there is one.
-fn leading_comment_length(text: &str) -> Option<usize> {
-    if text.starts_with("//") {
-        Some(text.find('\n').unwrap_or(text.len()))
-    } else if text.starts_with("/*") {
-        Some(text.get(2..).and_then(|inner| inner.find("*/")).map_or(text.len(), |at| at + 4))
-    } else {
-        None
-    }
-}
-
-/// The bytes of the string at the beginning of a text, with its quotes.
-fn string_literal_length(text: &str) -> usize {
-    let mut is_escaped = false;
-    for (at, byte) in text.bytes().enumerate().skip(1) {
-        match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' => is_escaped = true,
-            b'"' => return at + 1,
-            _ => {}
-        }
-    }
-    text.len()
+    let parts = split_json_and_comments(text)?;
+    serde_json::from_str::<IgnoredAny>(&parts.json).ok()?;
+    Some(text.get(..parts.first_comment_offset?)?.matches('\n').count() + 1)
 }
 
 #[cfg(test)]
@@ -90,7 +66,7 @@ mod tests {
     fn comments_and_last_commas_go() {
         let text =
             "/* a */ {\n  \"a\": [1, 2, /* b */ ], // \"kind\": 1\n  \"b\": \"// \\\" /* c */,\",\n}\n// d";
-        let JsonAndComments { json, comments } = split_json_and_comments(text);
+        let JsonAndComments { json, comments, .. } = split_json_and_comments(text).unwrap();
         let expected = json!({ "a": [1, 2], "b": "// \" /* c */," });
         assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), expected);
         assert_eq!(comments, "/* a */\n/* b */\n// \"kind\": 1\n// d\n");
@@ -100,14 +76,14 @@ mod tests {
     #[test]
     fn a_long_run_of_spaces_is_read_once() {
         let text = format!("[1,{}]", " ".repeat(4 << 20));
-        assert_eq!(split_json_and_comments(&text).json, "[1]");
+        assert_eq!(split_json_and_comments(&text).unwrap().json, "[1]");
     }
 
     proptest! {
         #[test]
         fn plain_json_stays_as_it_is(texts in proptest::collection::vec(".*", 0..4)) {
             let text = json!({ "a": texts, "b": [texts] }).to_string();
-            prop_assert_eq!(split_json_and_comments(&text), JsonAndComments { json: text, comments: String::new() });
+            prop_assert_eq!(split_json_and_comments(&text), Some(JsonAndComments { json: text, ..JsonAndComments::default() }));
         }
 
         #[test]
@@ -116,7 +92,7 @@ mod tests {
             comment in "[a-z\",{}/ ]{0,9}",
         ) {
             let parts = numbers.iter().map(|number| format!("{number} /*{comment}*/, //{comment}\n"));
-            let json = split_json_and_comments(&format!("[{}]", parts.collect::<String>())).json;
+            let json = split_json_and_comments(&format!("[{}]", parts.collect::<String>())).unwrap().json;
             prop_assert_eq!(serde_json::from_str::<Vec<u32>>(&json).unwrap(), numbers);
         }
     }

@@ -236,7 +236,7 @@ pub fn may_have_kind(text: &str) -> bool {
     }
 
     // Settings such as `tasks.json` can have a `kind` further below.
-    let JsonAndComments { json, comments } = split_json_and_comments(text);
+    let Some(JsonAndComments { json, comments, .. }) = split_json_and_comments(text) else { return true };
     let settings =
         serde_json::from_str::<DocumentNode>(&json).ok().filter(|node| matches!(node, DocumentNode::Map(_)));
     settings.is_none_or(|settings| settings.has_kind() || may_spell_kind(&comments))
