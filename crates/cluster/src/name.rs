@@ -1,6 +1,7 @@
 //! Expands image names in manifests to full references, as the kubelet does.
 
 use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::reference::add_default_registry;
 use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 
 const MAX_SCHEME_BYTES: usize = 32;
@@ -50,13 +51,8 @@ pub fn expand_image_name(image: &str) -> Result<Reference, ImageNameError> {
     }
 
     let name = image.split_once('@').map_or(image, |(name, _)| name);
-    // Only hosts may have capital letters.
-    let is_host = |first: &str| {
-        first.contains(['.', ':']) || first == "localhost" || first.contains(|c: char| c.is_ascii_uppercase())
-    };
-    let host = if name.split_once('/').is_some_and(|(first, _)| is_host(first)) { "" } else { "docker.io/" };
     let tag = if name.len() < image.len() || has_tag(name) { "" } else { ":latest" };
-    Ok(format!("{host}{image}{tag}").parse()?)
+    Ok(format!("{}{tag}", add_default_registry(image)).parse()?)
 }
 
 /// Whether a container runtime can take `image` for the ID of an image, or for its beginning.

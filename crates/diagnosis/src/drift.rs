@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_types::oci::reference::add_default_registry;
+
 use crate::build_stage::{BuildStage, ImageInstruction};
 use crate::content::{FileFacts, SHADOW_PATH};
 use crate::dockerfile::{DockerfileInstruction, parse_instructions};
@@ -317,13 +319,8 @@ fn warn_about_image(image: &str, instruction: &ImageInstruction) -> DriftWarning
 
 /// The name of an image with the defaults of a Dockerfile: Docker Hub, and `latest`.
 fn complete_image_name(image: &str) -> String {
-    let registry = match image.split_once('/') {
-        Some((host, _)) if host.contains(['.', ':']) || host == "localhost" => "",
-        Some(_) => "docker.io/",
-        None => "docker.io/library/",
-    };
     let has_tag = image.rsplit('/').next().is_some_and(|name| name.contains(':'));
-    format!("{registry}{image}{}", if has_tag { "" } else { ":latest" })
+    format!("{}{}", add_default_registry(image), if has_tag { "" } else { ":latest" })
 }
 
 /// Whether an image is `golang` with a tag such as `1.25.5-bookworm`.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use quorate_types::oci::Digest;
 use quorate_types::oci::tar::{HeaderPart, TarEntry, TarEntryKind, Visit};
+use quorate_types::path::normalize_archive_path;
 use ring::digest::{Context, SHA256};
 
 use crate::content::{ContentReader, FileFacts, SHADOW_PATH};
@@ -272,7 +273,7 @@ impl LayerListing {
         let (kind, target) = match &entry.kind {
             TarEntryKind::File { .. } => (EntryType::File, None),
             TarEntryKind::Symlink(target) => (EntryType::Symlink, Some(target.clone())),
-            TarEntryKind::Link(target) => (EntryType::HardLink, Some(normalize_path(target))),
+            TarEntryKind::Link(target) => (EntryType::HardLink, Some(to_listed_path(target))),
             TarEntryKind::Other if field(TYPE_FLAG) == FOLDER_TYPE_FLAG => (EntryType::Folder, None),
             TarEntryKind::Other => (EntryType::Special, None),
         };
@@ -373,7 +374,7 @@ impl Visit for LayerListing {
     }
 
     fn entry(&mut self, entry: TarEntry) {
-        let path = cut_long_path(normalize_path(&entry.path));
+        let path = cut_long_path(to_listed_path(&entry.path));
         let headers = std::mem::take(&mut self.headers);
 
         if self.selection.contains(&path) {
@@ -408,16 +409,9 @@ impl Visit for LayerListing {
 }
 
 /// A path as a runtime unpacks it, without a leading slash. So `var/log/../../bin/sh` is no log.
-fn normalize_path(path: &str) -> String {
-    let mut names = Vec::new();
-    for name in path.split('/') {
-        match name {
-            "" | "." => {}
-            ".." => drop(names.pop()),
-            _ => names.push(name),
-        }
-    }
-    if names.is_empty() { ".".to_owned() } else { names.join("/") }
+fn to_listed_path(path: &str) -> String {
+    let path = normalize_archive_path(path);
+    if path.is_empty() { ".".to_owned() } else { path }
 }
 
 fn cut_long_path(path: String) -> String {

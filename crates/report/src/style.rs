@@ -192,24 +192,34 @@ pub(crate) fn push_line_wrapped_at(
     columns: usize,
 ) {
     text.push_str(prefix);
+    text.push_str(&wrap_words(line.split(' '), prefix.chars().count(), indent, columns));
+    text.push('\n');
+}
 
-    let mut column = prefix.chars().count();
-    for (number, word) in line.split(' ').enumerate() {
+/// Joins words into lines of at most `columns`. The first line begins after `used` columns, and the others are indented by
+/// `indent` spaces. A word that is wider than a line stays whole.
+pub fn wrap_words<'a>(
+    words: impl Iterator<Item = &'a str>,
+    mut used: usize,
+    indent: usize,
+    columns: usize,
+) -> String {
+    let mut text = String::new();
+    for (number, word) in words.enumerate() {
         let width = word.chars().count();
-        if number > 0 && column + 1 + width > columns {
+        if number > 0 && width > 0 && used + 1 + width > columns {
             text.push('\n');
             text.push_str(&" ".repeat(indent));
-            column = indent;
+            used = indent;
         } else if number > 0 {
             text.push(' ');
-            column += 1;
+            used += 1;
         }
 
         text.push_str(word);
-        column += width;
+        used += width;
     }
-
-    text.push('\n');
+    text
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::os::fd::AsFd;
 
-use quorate_report::style::shorten_digests;
+use quorate_report::style::{shorten_digests, wrap_words};
 
 /// The columns of a terminal. `None` for a file or a pipe, which gets all text unchanged.
 pub(super) fn terminal_columns(stream: impl AsFd) -> Option<usize> {
@@ -22,26 +22,11 @@ pub(super) fn fit_headline(text: &str, columns: usize) -> String {
 
 /// Breaks the first line of a message between words. It begins after `used` columns. Further lines are meant to be
 /// copied, and stay as they are. So does a word that is wider than the terminal, such as a reference with a digest.
-pub(super) fn wrap_first_line(message: &str, mut used: usize, columns: usize) -> String {
-    const INDENT: &str = "  ";
+pub(super) fn wrap_first_line(message: &str, used: usize, columns: usize) -> String {
+    const INDENT: usize = 2;
 
     let (first, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
-    let mut text = String::new();
-    for (number, word) in split_words(first).enumerate() {
-        let width = word.chars().count();
-        if number > 0 && width > 0 && used + 1 + width > columns {
-            text.push('\n');
-            text.push_str(INDENT);
-            used = INDENT.len();
-        } else if number > 0 {
-            text.push(' ');
-            used += 1;
-        }
-        text.push_str(word);
-        used += width;
-    }
-
-    text + rest
+    wrap_words(split_words(first), used, INDENT, columns) + rest
 }
 
 /// The words of a line. A command between backticks is one word.

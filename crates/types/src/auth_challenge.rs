@@ -1,4 +1,6 @@
 //! The values of the header `WWW-Authenticate` (RFC 9110 §11.6.1; the distribution token specification).
+//!
+//! The crate `http-auth` refuses a realm without quotes, such as `realm=https://r.example/token`, so this parser is our own.
 
 use std::collections::BTreeSet;
 

@@ -17,6 +17,7 @@ pub mod json_text;
 pub mod limits;
 pub mod nix;
 pub mod oci;
+pub mod path;
 pub mod policy_change;
 pub mod printed_command;
 pub mod reason;

@@ -2,6 +2,7 @@
 
 use quorate_types::oci::json::JsonShape;
 use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::reference::add_default_registry;
 use quorate_types::oci::{Reference, Repository, Tag, TagOrDigest, json};
 use serde::Deserialize;
 
@@ -107,10 +108,7 @@ impl DockerMetadata {
 
 /// Parses an image name. A name without a host belongs to Docker Hub.
 fn parse_docker_reference(name: &str) -> Result<Reference, ReferenceError> {
-    match name.parse() {
-        Err(ReferenceError::NoHost(_)) => format!("docker.io/{name}").parse(),
-        read => read,
-    }
+    add_default_registry(name).parse()
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ pub use docker_metadata::DockerMetadata;
 pub use env::{ImageEnvFile, parse_env_file};
 pub use plan::AssemblyPlan;
 pub use pushed::PushedImageId;
+use quorate_types::oci::reference::add_default_registry;
 use quorate_types::oci::{Descriptor, Digest, Platform, Reference, Repository};
 
 use crate::ImageLocation;
@@ -86,8 +87,7 @@ impl From<&Descriptor> for StatedImageProperties {
 
 /// Returns the repository of one name in the `image.name` field of buildx.
 fn parse_image_name(name: &str) -> Option<Repository> {
-    // Docker Hub's names have no host.
-    parse_repository(name).or_else(|| parse_repository(&format!("docker.io/{name}")))
+    parse_repository(&add_default_registry(name))
 }
 
 fn parse_repository(name: &str) -> Option<Repository> {

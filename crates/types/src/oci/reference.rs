@@ -133,6 +133,18 @@ impl FromStr for Repository {
     }
 }
 
+/// An image name with the defaults of docker for its registry: `acme/app` is `docker.io/acme/app`, and `nginx` is
+/// `docker.io/library/nginx`.
+pub fn add_default_registry(name: &str) -> String {
+    match name.split_once('/') {
+        Some((first, _)) if first.contains(['.', ':']) || first.eq_ignore_ascii_case("localhost") => {
+            name.to_owned()
+        }
+        Some(_) => format!("docker.io/{name}"),
+        None => format!("docker.io/library/{name}"),
+    }
+}
+
 /// Normalises a host: lower case, one form for IPv6 addresses (RFC 5952), no default port, and one name for
 /// Docker Hub. `None` if it is invalid.
 fn normalize_host(host: &str) -> Option<String> {
@@ -357,6 +369,16 @@ mod tests {
         for host in ["localhost.example", "127.0.0.1.example", "10.0.0.1", "ghcr.io", "[2001:db8::1]:80", ""]
         {
             assert!(!is_loopback_host(host), "{host}");
+        }
+    }
+
+    #[test]
+    fn a_name_without_a_host_is_on_docker_hub() {
+        assert_eq!(add_default_registry("nginx:1.27"), "docker.io/library/nginx:1.27");
+        assert_eq!(add_default_registry("localhost:5000"), "docker.io/library/localhost:5000");
+        assert_eq!(add_default_registry("acme/app"), "docker.io/acme/app");
+        for whole in ["ghcr.io/acme/app", "localhost/app", "registry:5000/app", "[::1]/app"] {
+            assert_eq!(add_default_registry(whole), whole);
         }
     }
 

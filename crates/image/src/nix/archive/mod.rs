@@ -12,6 +12,7 @@ use quorate_types::oci::json::JsonError;
 use quorate_types::oci::manifest::ManifestError;
 use quorate_types::oci::tar::{TarEntry, TarEntryKind, TarError, TarReader, Visit};
 use quorate_types::oci::{Digest, ImageConfig, Manifest, NixSystem};
+use quorate_types::path::normalize_archive_path;
 
 use crate::choice::ImageSelectionError;
 use crate::decompress::{CompressionFormat, Decompressor};
@@ -294,7 +295,7 @@ impl ArchiveContent {
 
     /// Fails for a dropped document. If that counted as absent, another image could be selected.
     fn find_document(&self, path: &str) -> Result<Option<&[u8]>, ArchiveError> {
-        let path = normalize_path(path);
+        let path = normalize_archive_path(path);
         if self.dropped_documents.contains(&path) {
             return Err(ArchiveError::TooMuch { what: "bytes of JSON", limit: MAX_JSON_BYTES });
         }
@@ -307,7 +308,7 @@ impl ArchiveContent {
 
     /// A file, or the target of a link.
     fn require_file(&self, path: &str) -> Result<&ArchivedFile, ArchiveError> {
-        let normalized = normalize_path(path);
+        let normalized = normalize_archive_path(path);
         let target = self.links.get(&normalized).unwrap_or(&normalized);
         self.files.get(target).ok_or_else(|| ArchiveError::Absent(truncate_path(path)))
     }
@@ -364,15 +365,15 @@ impl PartlyReadFile {
 
 impl Visit for ArchiveContent {
     fn entry(&mut self, entry: TarEntry) {
-        let path = normalize_path(&entry.path);
+        let path = normalize_archive_path(&entry.path);
         let target = match entry.kind {
             TarEntryKind::Other => return,
             TarEntryKind::File { .. } => None,
             TarEntryKind::Symlink(target) => {
                 let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
-                Some(normalize_path(&format!("{folder}/{target}")))
+                Some(normalize_archive_path(&format!("{folder}/{target}")))
             }
-            TarEntryKind::Link(target) => Some(normalize_path(&target)),
+            TarEntryKind::Link(target) => Some(normalize_archive_path(&target)),
         };
 
         if path.len().max(target.as_ref().map_or(0, String::len)) > MAX_PATH_BYTES {
@@ -446,21 +447,6 @@ impl Visit for ArchiveContent {
         };
         self.files.insert(path, ArchivedFile { offset, size, compression, hashes, digest_of_copies: None });
     }
-}
-
-/// A path without `.`, `..` and empty parts.
-fn normalize_path(path: &str) -> String {
-    let mut parts = Vec::new();
-    for part in path.split('/') {
-        match part {
-            "" | "." => {}
-            ".." => {
-                parts.pop();
-            }
-            part => parts.push(part),
-        }
-    }
-    parts.join("/")
 }
 
 fn truncate_path(path: &str) -> String {

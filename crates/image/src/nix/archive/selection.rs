@@ -2,11 +2,12 @@
 
 use quorate_types::oci::json::JsonShape;
 use quorate_types::oci::{Descriptor, Digest, ImageConfig, ImageIndex, Manifest, json, media_type};
+use quorate_types::path::normalize_archive_path;
 use serde::Deserialize;
 
 use super::{
     ArchiveContent, ArchiveError, ArchiveSelection, ArchivedFileHashes, ArchivedImage, ArchivedLayer,
-    normalize_path, truncate_path,
+    truncate_path,
 };
 use crate::choice::{self, ImageSelectionError};
 use crate::place::{ArchiveFormat, ImageSelector};
@@ -142,7 +143,7 @@ impl ArchiveContent {
         let mut further: Vec<DockerManifestItem> = Vec::new();
         for manifest in self.list_complete_manifests(entry)? {
             let config = blob_path(manifest.config.digest);
-            if listed.iter().chain(&further).all(|item| normalize_path(&item.config) != config) {
+            if listed.iter().chain(&further).all(|item| normalize_archive_path(&item.config) != config) {
                 let layers = manifest.layers.iter().map(|layer| blob_path(layer.digest)).collect();
                 further.push(DockerManifestItem { config, repo_tags: None, layers: Some(layers) });
             }
