@@ -7,12 +7,13 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use jiff::{SignedDuration, Span, SpanRelativeTo};
+use jiff::SignedDuration;
 use quorate_clients::sigstore::signer::KeySource;
 pub(super) use quorate_image::place::normalize_image_name;
 use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
 use quorate_verify::policy::TransparencyLevel;
+use quorate_verify::policy::model::time_values::parse_positive_duration;
 
 /// The separators of a list of names, such as hosts, tags and platforms.
 pub(super) const NAME_SEPARATORS: &str = ", \t\r\n";
@@ -114,16 +115,9 @@ pub(super) const MAX_TIMEOUT_SECONDS: u64 = 24 * 60 * 60;
 /// The longest time that a command waits or runs.
 const MAX_OPTION_DURATION: Duration = Duration::from_secs(MAX_TIMEOUT_SECONDS);
 
-/// Reads a duration above 0, such as `90s`, `1h 30m` or `30d`.
-pub(super) fn parse_any_duration(text: &str) -> Option<SignedDuration> {
-    let duration =
-        text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
-    duration.ok().filter(SignedDuration::is_positive)
-}
-
 /// Reads a duration of at most one day.
 pub(super) fn parse_duration(text: &str) -> Result<Duration, &'static str> {
-    let duration = parse_any_duration(text).map(SignedDuration::unsigned_abs);
+    let duration = parse_positive_duration(text).map(SignedDuration::unsigned_abs);
     duration
         .filter(|duration| *duration <= MAX_OPTION_DURATION)
         .ok_or("use a duration of at most one day, such as `90s`, `30m` or `1h 30m`")

@@ -9,7 +9,7 @@ use quorate_types::fields;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, Repository};
 use quorate_types::reason::WeakSpotCode;
-use quorate_verify::policy::model::time_values::{PolicyDuration, PolicyTimestamp};
+use quorate_verify::policy::model::time_values::{ClusterDuration, PolicyTimestamp};
 use quorate_verify::policy::parser::error::{check_text, line_at_offset, parse_toml, table_error};
 use quorate_verify::policy::{ImageRule, Policy, PolicyError, WeakSpot};
 use serde::Deserialize;
@@ -107,7 +107,7 @@ struct RawClusterSettings {
     mode: EnforcementMode,
     #[serde(default)]
     node: EnforcementMode,
-    stale: Option<PolicyDuration>,
+    stale: Option<ClusterDuration>,
     #[serde(default)]
     namespace: Vec<Spanned<RawNamespaceMode>>,
     #[serde(default)]
@@ -618,6 +618,7 @@ mod tests {
         assert!(ClusterSettings::parse_node_mode("node = \"enforce\"").is_err(), "no version");
         let hours = |text: &str| parse_with(text).unwrap().stale_period().as_hours();
         assert_eq!((hours(""), hours("stale = \"3d\"")), (24, 72));
+        assert_eq!(hours("stale = \"1d 12h\""), 36);
         for bad in [
             "mode = \"off\"",
             "stale = \"0h\"",

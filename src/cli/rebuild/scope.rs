@@ -15,11 +15,12 @@ use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::source::{is_same_source, to_source_uri};
 use quorate_verify::policy::model::git_refs::expand_short_ref;
+use quorate_verify::policy::model::time_values::parse_positive_duration;
 use quorate_verify::policy::rebuild::is_copy_of_other_repository;
 use quorate_verify::policy::{Builder, Glob, ImageRule, Policy};
 
 use crate::cli::value_parsers::{
-    NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, normalize_image_name, parse_any_duration,
+    NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, normalize_image_name,
 };
 use crate::ops::rebuild::{RebuildProject, RebuildScope, TagTimeLimit};
 
@@ -96,7 +97,7 @@ fn parse_since(text: &str) -> Result<TagTimeLimit, &'static str> {
         return Ok(TagTimeLimit::MaxAge(SignedDuration::MAX));
     }
 
-    let age = parse_any_duration(text).map(TagTimeLimit::MaxAge);
+    let age = parse_positive_duration(text).map(TagTimeLimit::MaxAge);
     age.or_else(|| parse_time(text).map(TagTimeLimit::Fixed)).ok_or(
         "use a duration such as `12h` or `30d`, a date such as `2026-12-30`, a time such as `2026-12-30T09:41:07Z`, or `any`",
     )

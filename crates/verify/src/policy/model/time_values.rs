@@ -1,6 +1,6 @@
-//! Times and durations in a policy.
+//! Times and durations in a policy and in a cluster file.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 use serde::Deserialize;
 use toml::Value;
 
@@ -9,10 +9,16 @@ use toml::Value;
 #[serde(try_from = "Value")]
 pub struct PolicyTimestamp(pub Timestamp);
 
-/// A duration: a whole number above 0 and one of `s`, `m`, `h`, `d`, `w`. A day has 24 hours.
+/// A duration: a whole number above 0 and one of `s`, `m`, `h`, `d`, `w`. The published schema of the policy allows
+/// no other form.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(try_from = "String")]
 pub struct PolicyDuration(pub SignedDuration);
+
+/// A duration above 0 in a cluster file, in each form that an option accepts.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(try_from = "String")]
+pub struct ClusterDuration(pub SignedDuration);
 
 impl TryFrom<Value> for PolicyTimestamp {
     type Error = String;
@@ -29,25 +35,27 @@ impl TryFrom<String> for PolicyDuration {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let unit_seconds = match text.bytes().last() {
-            Some(b's') => 1,
-            Some(b'm') => 60,
-            Some(b'h') => 3_600,
-            Some(b'd') => 86_400,
-            Some(b'w') => 604_800,
-            _ => 0,
-        };
-
-        let number = text.get(..text.len().saturating_sub(1)).unwrap_or_default();
-        let has_only_digits = !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit());
-        let count = if has_only_digits { number.parse::<i64>().ok() } else { None };
-        let seconds = count.and_then(|count| count.checked_mul(unit_seconds));
-
-        match seconds {
-            Some(seconds @ 1..) => Ok(Self(SignedDuration::from_secs(seconds))),
-            _ => Err(format!("`{text}` is not a duration above 0, such as 12h, 7d or 4w")),
-        }
+        let number = text.strip_suffix(['s', 'm', 'h', 'd', 'w']);
+        let has_one_unit = number.is_some_and(|number| number.bytes().all(|byte| byte.is_ascii_digit()));
+        let duration = parse_positive_duration(&text).filter(|_| has_one_unit);
+        duration.map(Self).ok_or_else(|| format!("`{text}` is not a duration above 0, such as 12h, 7d or 4w"))
     }
+}
+
+impl TryFrom<String> for ClusterDuration {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let duration = parse_positive_duration(&text).map(Self);
+        duration.ok_or_else(|| format!("`{text}` is not a duration above 0, such as 1h 30m, 7d or 4w"))
+    }
+}
+
+/// Reads a duration above 0, such as `90s`, `1h 30m` or `30d`. A day has 24 hours.
+pub fn parse_positive_duration(text: &str) -> Option<SignedDuration> {
+    let duration =
+        text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
+    duration.ok().filter(SignedDuration::is_positive)
 }
 
 #[cfg(test)]
@@ -79,6 +87,7 @@ mod tests {
     fn durations_have_one_unit() {
         let seconds = |text: &str| PolicyDuration::try_from(text.to_owned()).map(|age| age.0.as_secs());
         assert_eq!(seconds("90s"), Ok(90));
+        assert_eq!(seconds("007s"), Ok(7));
         assert_eq!(seconds("5m"), Ok(5 * 60));
         assert_eq!(seconds("12h"), Ok(12 * 3_600));
         assert_eq!(seconds("7d"), Ok(7 * 24 * 3_600));
