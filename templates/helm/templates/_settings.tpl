@@ -1,5 +1,11 @@
 {{/* Stops with a message if the values cannot give a working webhook. */}}
 {{- define "quorate.validate" -}}
+{{- /* Helm does not decode UTF-16, so the checks below would miss a private key in such a file. */ -}}
+{{- range $name, $value := .Values -}}
+  {{- if contains "\x00" (print $value) -}}
+    {{- fail (printf "`%s` has a NUL character, as in a file in UTF-16 or DER. Save the file as UTF-8, and a key or certificate as PEM" $name) -}}
+  {{- end -}}
+{{- end -}}
 {{- if not (regexMatch "@sha256:[0-9a-f]{64}$" .Values.image) -}}
   {{- fail "`image` needs a digest, because tags can move. `quorate resolve IMAGE` prints the digest" -}}
 {{- end -}}

@@ -347,7 +347,10 @@ fn set_cloud_identity(chart: &Chart<'_>) {
 
 fn refuse_values(chart: &Chart<'_>) {
     let (authority, key) = (chart.read("hook/ca.crt"), chart.read("hook/ca.key"));
+    let key_in_utf_16: String = key.chars().flat_map(|letter| [letter, '\0']).collect();
     for (values, message) in [
+        (json!({ "caFile": key_in_utf_16 }), "`caFile` has a NUL character"),
+        (json!({ "files": { "github.key.pub": key_in_utf_16 } }), "`files` has a NUL character"),
         (json!({ "image": "ghcr.io/acme/quorate:1" }), "needs a digest"),
         (json!({ "policy": "" }), "the policy is missing"),
         (
