@@ -8,6 +8,7 @@ use quorate_init::ForgeRepository;
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_verify::attestation::PublicKey;
+use quorate_verify::attestation::pem::decode_key_file;
 
 /// A private key, and its file. The file is outside the checkout, so that no commit and no image can contain it.
 pub(crate) struct CiBuilderKey {
@@ -28,11 +29,10 @@ impl CiBuilderKey {
         let (pair, pem) = if files::is_absent(&file) {
             KeyPair::generate()?
         } else {
-            let bytes = files::read_file(&file).map_err(|error| {
-                Error::invalid_request(format!("cannot read `{}`", file.display())).caused_by(error)
-            })?;
+            let unreadable = || Error::invalid_request(format!("cannot read `{}`", file.display()));
+            let bytes = files::read_file(&file).map_err(|error| unreadable().caused_by(error))?;
             let pair = KeyPair::load(&KeySource::File(file.clone()), "QUORATE_KEY_PASSPHRASE")?;
-            (pair, String::from_utf8_lossy(&bytes).into_owned())
+            (pair, decode_key_file(&bytes).map_err(|error| unreadable().caused_by(error))?)
         };
 
         Ok(Self { file, public: pair.public().clone(), private: Secret::new(pem) })

@@ -41,10 +41,10 @@ impl PrivateSigstore {
 
         let read_file = |name: &str| -> Result<Option<String>, Error> {
             let Some(path) = read_variable(name) else { return Ok(None) };
-            let bytes = files::read_file(Path::new(&path)).map_err(|why| {
+            let text = files::read_text(Path::new(&path)).map_err(|why| {
                 Error::invalid_request(format!("cannot read `{path}`, the file in {name}")).caused_by(why)
             })?;
-            Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
+            Ok(Some(text))
         };
 
         let root = read_file("QUORATE_TRUSTED_ROOT")?;

@@ -1,5 +1,7 @@
 //! The folder in which the commands of an old job run.
 
+use quorate_types::path::normalize_path;
+
 use super::variables::UNKNOWN_TEXT;
 
 const TOP_FOLDER: &str = ".";
@@ -73,13 +75,6 @@ impl WorkingFolder {
 
 /// Removes `./`, `FOLDER/..` and a final `/` from a path.
 pub(super) fn normalize_relative_path(path: &str) -> String {
-    let mut parts: Vec<&str> = Vec::new();
-    for part in path.split('/').filter(|part| !["", "."].contains(part)) {
-        if part == ".." && parts.last().is_some_and(|last| *last != "..") {
-            parts.pop();
-        } else {
-            parts.push(part);
-        }
-    }
-    if parts.is_empty() { TOP_FOLDER.to_owned() } else { parts.join("/") }
+    let path = normalize_path(path);
+    if path.is_empty() { TOP_FOLDER.to_owned() } else { path }
 }

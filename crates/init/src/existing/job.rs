@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_diagnosis::shell::ShellWord;
+use quorate_types::oci::reference::add_default_registry;
 use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 
 use super::description::find_description;
@@ -406,8 +407,7 @@ fn add_default_tag(image: &str) -> String {
 /// Parses a repository as docker does: `acme/app` is on Docker Hub.
 pub(super) fn parse_docker_repository(name: &str) -> Option<Repository> {
     let name = name.to_ascii_lowercase();
-    let (first, _) = name.split_once('/')?;
-    if first.contains(['.', ':']) { name.parse().ok() } else { format!("docker.io/{name}").parse().ok() }
+    if name.contains('/') { add_default_registry(&name).parse().ok() } else { None }
 }
 
 /// The platforms of the runners with these labels. `None` if no label shows the platform.

@@ -74,7 +74,7 @@ impl ExistingCiJobs {
         default_branch: Option<&ReleaseBranch>,
     ) -> Self {
         for text in texts.values_mut() {
-            *text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+            *text = text.replace("\r\n", "\n").replace('\r', "\n");
         }
 
         let mut documents = BTreeMap::new();
