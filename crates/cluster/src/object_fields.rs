@@ -304,14 +304,12 @@ mod tests {
     }
 
     #[test]
-    #[cfg(debug_assertions)]
     #[should_panic(expected = "lacks `nodeName`")]
     fn a_key_is_only_read_at_its_path_in_the_table() {
         Field::of_object(&Value::Null).get_path(&["spec", "template", "spec", "nodeName"]);
     }
 
     #[test]
-    #[cfg(debug_assertions)]
     #[should_panic(expected = "lacks `replicas`")]
     fn a_key_of_the_webhook_is_not_read_in_a_file() {
         Field::of_object(&DocumentNode::Null).get_path(&["spec", "replicas"]);

@@ -137,21 +137,6 @@ fn builds_image(binding: &NixBinding<'_>, image_names: &BTreeSet<&str>) -> bool 
     !is_script && binding.mentioned_names.iter().any(|name| image_names.contains(name))
 }
 
-/// The image package of a `flake.nix`, if that is clear.
-pub fn find_image_package(flake: &str) -> Option<FlakePackage> {
-    let images = find_flake_images(&BTreeMap::from([("flake.nix".to_owned(), flake.to_owned())]));
-    select_main_image(&images).map(|image| image.package.clone())
-}
-
-/// The only image, or the image whose name begins all other names, as `app-image` begins `app-image-debug`. `default` is
-/// another name for one of them.
-fn select_main_image(images: &[FlakeImage]) -> Option<&FlakeImage> {
-    let candidates =
-        || images.iter().filter(|image| images.len() == 1 || image.package.as_str() != "default");
-    candidates()
-        .find(|main| candidates().all(|other| other.package.as_str().starts_with(main.package.as_str())))
-}
-
 /// The package for `quorate.images.images.NAME` of quorate's own module.
 fn find_module_image(path: &[&str]) -> Option<String> {
     let option = path.windows(4).find(|names| names[..3] == ["quorate", "images", "images"])?;

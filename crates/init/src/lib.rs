@@ -39,7 +39,7 @@ pub use derived::{
 pub use existing::{
     DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, OldStep, PushingLineKind,
 };
-pub use flake::{FlakeImage, find_flake_images, find_image_package};
+pub use flake::{FlakeImage, find_flake_images};
 pub use flake_outputs::{FlakeOutputError, FlakeOutputs};
 pub use forge::{Forge, SIGNING_RUNNER_LABEL, UnknownForgeError};
 pub use home::{ForgeRepository, ForgeRepositoryError};

@@ -34,7 +34,7 @@ const MAX_LOG_LAYER_BYTES: u64 = 4 << 20;
 
 /// Data for the release log check: online, or from the webhook's cache.
 pub trait ReleaseLogSource: Sync {
-    /// The release log of an anchor. `lacks_release`: the log that was returned before lacks a
+    /// The release log of a rule. `lacks_release`: the log that was returned before lacks a
     /// release, so a newer copy is needed.
     fn fetch_log(
         &self,

@@ -52,7 +52,7 @@ impl RebuildArgs {
         let images = self.list_images_of_checkout();
         let logins = LoginCheck {
             images: images.iter().collect(),
-            vote_stores: self.attach_to.iter().collect(),
+            vote_stores: self.votes_to.iter().collect(),
             may_be_offline: true,
             registry,
             session,

@@ -137,8 +137,8 @@ pub(super) struct RebuildArgs {
     #[arg(long, value_name = "SLOT", env = "QUORATE_SLOT")]
     slot: Option<Slot>,
     /// Store the votes in this repository. `verify` and `promote` then need `--votes-from`
-    #[arg(long = "votes-to", value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_VOTES_TO")]
-    attach_to: Option<Repository>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_VOTES_TO")]
+    votes_to: Option<Repository>,
     /// Number that orders the releases, if the project does not use the commit time
     ///
     /// Each vote of the run gets this number, so also pass the git tag of the release as `--ref`.
@@ -327,7 +327,7 @@ impl RebuildArgs {
             None => None,
         };
         let vote_repositories =
-            [self.rules.announce_vote_repositories(registry)?, self.attach_to.iter().cloned().collect()]
+            [self.rules.announce_vote_repositories(registry)?, self.votes_to.iter().cloned().collect()]
                 .concat();
         for project in &scope.projects {
             registry.announce_access(&project.repository, Access::Pull)?;
@@ -412,7 +412,7 @@ impl RebuildArgs {
         // The projects lack the copies, to which a build must not push either.
         let images = self.scope.list_images(policy)?;
         let built: Vec<&Repository> = projects.iter().map(|project| &project.repository).collect();
-        let vote_stores = self.attach_to.as_ref().map_or(built, |store| vec![store]);
+        let vote_stores = self.votes_to.as_ref().map_or(built, |store| vec![store]);
         let logins = logins::LoginCheck {
             images: images.iter().map(|(repository, _)| repository).collect(),
             vote_stores,
@@ -465,7 +465,7 @@ impl RebuildArgs {
             name: name.clone(),
             key,
             slot: slot.cloned().map_or_else(|| slot_for_builder(name), Ok)?,
-            attach_to: self.attach_to.clone(),
+            votes_to: self.votes_to.clone(),
             sequence: self.sequence,
             remarks: BuildRemarks {
                 substituters,

@@ -515,7 +515,7 @@ impl TransparencyLogScan<'_> {
                 signer: found.who.signer,
                 signed: found.signed,
                 since,
-                looked: None,
+                last_search: None,
                 image: None,
             });
         }

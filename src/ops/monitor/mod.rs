@@ -191,13 +191,14 @@ async fn account_for_signatures(
 
     let now = clock::now();
     let is_due = |open: &OpenSignature| {
-        open.looked.is_none_or(|looked| now.duration_since(looked) >= SEARCH_AGAIN_AFTER)
+        open.last_search.is_none_or(|last_search| now.duration_since(last_search) >= SEARCH_AGAIN_AFTER)
     };
     let mut failures =
         audit_signatures::remove_corroborated_signatures(context, &request.places, signatures, &is_due).await;
 
-    let is_newly_missing =
-        |open: &OpenSignature| open.image.is_none() && open.looked.is_some_and(|looked| looked >= now);
+    let is_newly_missing = |open: &OpenSignature| {
+        open.image.is_none() && open.last_search.is_some_and(|last_search| last_search >= now)
+    };
     if failures.errors.is_empty() && signatures.iter().any(is_newly_missing) {
         tokio::time::sleep(request.settle).await;
         failures = audit_signatures::remove_corroborated_signatures(
@@ -211,10 +212,10 @@ async fn account_for_signatures(
         let missing = signatures.iter_mut().filter(|open| is_newly_missing(open));
         if !failures.errors.is_empty() {
             // A signature only counts as missing after two complete searches.
-            missing.for_each(|open| open.looked = None);
+            missing.for_each(|open| open.last_search = None);
         } else if !failures.denials.is_empty() {
             // The next run must search again: it may have a login, and the state does not store the denials.
-            missing.for_each(|open| open.looked = Some(now - SEARCH_AGAIN_AFTER));
+            missing.for_each(|open| open.last_search = Some(now - SEARCH_AGAIN_AFTER));
         }
     }
 

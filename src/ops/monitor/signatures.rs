@@ -108,7 +108,7 @@ pub(super) async fn remove_corroborated_signatures(
     if failures.errors.is_empty() {
         let now = clock::now();
         let missing = signatures.iter_mut().filter(|open| open.image.is_none() && is_due(open));
-        missing.for_each(|open| open.looked = Some(now));
+        missing.for_each(|open| open.last_search = Some(now));
     }
     failures
 }

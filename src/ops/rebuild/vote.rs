@@ -38,7 +38,7 @@ pub(crate) struct VoterSettings {
     pub(crate) key: Option<PublicKey>,
     pub(crate) slot: Slot,
     /// The repository for the votes, if it is not the repository of the image.
-    pub(crate) attach_to: Option<Repository>,
+    pub(crate) votes_to: Option<Repository>,
     /// Replaces the committer time.
     pub(crate) sequence: Option<u64>,
     pub(crate) remarks: BuildRemarks,
@@ -228,7 +228,7 @@ impl RebuildRun<'_> {
         let request = VoteRequest {
             image: job.repository.at_digest(job.manifest),
             builds: vec![build],
-            vote_repository: self.voter.attach_to.as_ref().unwrap_or(&job.repository).clone(),
+            vote_repository: self.voter.votes_to.as_ref().unwrap_or(&job.repository).clone(),
             slot: self.voter.slot.clone(),
             agreement: self.agreement(&job.repository, job.target.as_deref()),
             sign_for_contracts: needs_contract_signature(policy, &job.repository, self.voter.key.as_ref()),
@@ -246,7 +246,7 @@ impl RebuildRun<'_> {
 
     /// Extends the hint of an error with which the project's registry refuses a vote.
     fn offer_own_repository(&self, error: Error) -> Error {
-        if self.voter.attach_to.is_some() || !is_denied(&error) {
+        if self.voter.votes_to.is_some() || !is_denied(&error) {
             return error;
         }
 

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use quorate_init::{
-    BuildMethod, DerivedSetting, DockerfileBuild, ExistingCiJobs, GitTagFormat, PushingLineKind,
+    BuildMethod, DerivedSetting, DockerfileBuild, ExistingCiJobs, Forge, GitTagFormat, PushingLineKind,
     find_flake_images,
 };
-use quorate_init::{Forge, find_image_package};
 use quorate_types::oci::NixSystem;
 
 const WORKFLOW: &str = ".github/workflows/ship.yml";
@@ -359,8 +358,8 @@ fn find_names(files: &[(&str, &str)]) -> Vec<String> {
 }
 
 #[test]
-fn a_package_is_found_if_it_is_unambiguous() {
-    let found = |flake: &str| find_image_package(flake).map(|package| package.as_str().to_owned());
+fn an_image_is_found_in_each_usual_form() {
+    let found = |flake| find_names(&[("flake.nix", flake)]);
     for flake in [
         "packages.x86_64-linux.app-image = x;\npackages.aarch64-linux.app-image = x;",
         "  app-image = pkgs.dockerTools.buildImage { name = \"app\"; };\n  # other-image = 1;",
@@ -368,11 +367,10 @@ fn a_package_is_found_if_it_is_unambiguous() {
         "packages.x86_64-linux = { app-image = 1; app-image-debug = buildImage { }; default = app-image; };",
         "perSystem = _: { quorate.images = { images.app = { packages = [ app ]; }; }; };",
     ] {
-        assert_eq!(found(flake).as_deref(), Some("app-image"), "{flake}");
+        assert!(found(flake).contains(&"app-image flake.nix:1".to_owned()), "{flake}");
     }
-    for flake in ["", "a-image = 1;\nb-image = 2;", "\"${name}-image\" = 1;", "image = 1;", "# app-image = 1"]
-    {
-        assert_eq!(found(flake), None, "{flake}");
+    for flake in ["", "\"${name}-image\" = 1;", "image = 1;", "# app-image = 1"] {
+        assert_eq!(found(flake), [""; 0], "{flake}");
     }
 }
 
@@ -407,6 +405,6 @@ proptest! {
 
     #[test]
     fn no_flake_causes_a_panic(text in r#"(\PC|let |in |inherit |buildImage|''|\$\{|[="';:{}\\#\n])*"#) {
-        find_image_package(&text);
+        find_names(&[("flake.nix", &text)]);
     }
 }

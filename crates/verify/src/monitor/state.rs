@@ -83,7 +83,8 @@ pub struct OpenSignature {
     pub since: Timestamp,
     /// When all repositories were last searched for the signature. If one of them denied access, the time is set back, so that
     /// the next run searches again.
-    pub looked: Option<Timestamp>,
+    #[serde(rename = "looked")]
+    pub last_search: Option<Timestamp>,
     /// The image that the signature is attached to.
     #[serde(with = "image", default, skip_serializing_if = "Option::is_none")]
     pub image: Option<Reference>,
@@ -117,7 +118,7 @@ impl OpenSignatureStatus {
 impl OpenSignature {
     /// The status at `now`. `time_to_agree` is the time that other builders have to agree.
     pub fn status(&self, now: Timestamp, time_to_agree: SignedDuration) -> OpenSignatureStatus {
-        match (&self.image, self.looked) {
+        match (&self.image, self.last_search) {
             (Some(_), _) if now.duration_since(self.since) < time_to_agree => OpenSignatureStatus::Waiting,
             (Some(_), _) => OpenSignatureStatus::Alone,
             (None, Some(_)) => OpenSignatureStatus::Unknown,
