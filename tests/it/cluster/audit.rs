@@ -648,7 +648,8 @@ fn a_login_that_fails_names_the_cause_and_no_secret() {
 --- stderr
 error: there is no login for Kubernetes: no kubeconfig, and no service account of a Pod
 
-hint: to check manifests, name their files, or `-` for a pipe. To check a cluster: set KUBECONFIG to the path of a kubeconfig
+hint: set KUBECONFIG to the path of a kubeconfig
+hint: to check manifests instead of a cluster, name their files, or `-` for a pipe
 --- exit code 2
 
 "#]]);

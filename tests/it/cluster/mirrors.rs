@@ -101,7 +101,8 @@ server1.example/acme/app:latest
 --- stderr
 error: 1 of 1 images did not pass
 
-hint: the output has the error of each image; the other results are valid. For `server1.example/acme/app:latest`: try again later
+hint: the output has the error of each image; the other results are valid
+hint: for `server1.example/acme/app:latest`: try again later
 --- exit code 3
 
 "#]]);
@@ -207,7 +208,8 @@ server1.example/acme/app:latest
 --- stderr
 error: 1 of 1 images did not pass
 
-hint: the output has the error of each image; the other results are valid. For `server1.example/acme/app:latest`: check the reference; nothing was changed
+hint: the output has the error of each image; the other results are valid
+hint: for `server1.example/acme/app:latest`: check the reference; nothing was changed
 --- exit code 2
 
 "#]]);
@@ -232,7 +234,8 @@ server1.example/acme/app:latest
 --- stderr
 error: 1 of 1 images did not pass
 
-hint: the output has the error of each image; the other results are valid. For `server1.example/acme/app:latest`: try again later
+hint: the output has the error of each image; the other results are valid
+hint: for `server1.example/acme/app:latest`: try again later
 --- exit code 3
 
 "#]]);
