@@ -44,14 +44,19 @@ fn a_former_variable_hides_no_dissent() {
     let env = TestEnv::start();
     let release = env.approved_candidate("git-1", "1");
     let votes = format!("{}-votes", env.repository());
-    env.attest(&release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--votes-to", &votes]).exits(0);
+    let dissent = ["--sequence", "1", "--nar-hash", OTHER_NAR_HASH, "--votes-to", &votes];
+    env.attest(&release, "basement", AMD64.1, &dissent).exits(0);
 
     for command in [&["verify"][..], &["promote", "--tag", "latest", "--dry-run"]] {
-        let run = |today: &str, former: &str| {
-            let variables = [("QUORATE_VOTES_FROM", today), ("QUORATE_EVIDENCE_FROM", former)];
-            env.quorate_with(&[command, &[&release.reference]].concat(), &variables).code
+        let run = |variables: &[(&str, &str)]| {
+            env.quorate_with(&[command, &[&release.reference]].concat(), variables)
         };
-        assert_eq!([run("", ""), run(&votes, ""), run("", &votes), run(&votes, &votes)], [0, 1, 2, 2]);
+        let (today, former) = ("QUORATE_VOTES_FROM", "QUORATE_EVIDENCE_FROM");
+
+        run(&[(former, "")]).exits(0);
+        run(&[(former, ""), (today, &votes)]).exits(1);
+        run(&[(former, &votes)]).exits(2).fails_with(today);
+        run(&[(former, &votes), (today, &votes)]).exits(2).fails_with(today);
     }
 }
 
