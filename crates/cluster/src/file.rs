@@ -619,6 +619,7 @@ mod tests {
         let hours = |text: &str| parse_with(text).unwrap().stale_period().as_hours();
         assert_eq!((hours(""), hours("stale = \"3d\"")), (24, 72));
         assert_eq!(hours("stale = \"1d 12h\""), 36);
+        assert_eq!(hours("stale = \"9999999d\""), 9_999_999 * 24);
         for bad in [
             "mode = \"off\"",
             "stale = \"0h\"",

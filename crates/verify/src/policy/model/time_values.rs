@@ -15,7 +15,7 @@ pub struct PolicyTimestamp(pub Timestamp);
 #[serde(try_from = "String")]
 pub struct PolicyDuration(pub SignedDuration);
 
-/// A duration above 0 in a cluster file, in each form that an option accepts.
+/// A duration above 0 in a cluster file, in the form of a policy or of an option.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(try_from = "String")]
 pub struct ClusterDuration(pub SignedDuration);
@@ -35,9 +35,15 @@ impl TryFrom<String> for PolicyDuration {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let number = text.strip_suffix(['s', 'm', 'h', 'd', 'w']);
-        let has_one_unit = number.is_some_and(|number| number.bytes().all(|byte| byte.is_ascii_digit()));
-        let duration = parse_positive_duration(&text).filter(|_| has_one_unit);
+        const UNITS: [(char, i64); 5] = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 604_800)];
+
+        // `jiff` refuses more than 20,000 years, but a stored policy may have `9999999d` for "no limit".
+        let seconds = UNITS.into_iter().find_map(|(unit, unit_seconds)| {
+            let number =
+                text.strip_suffix(unit).filter(|number| number.bytes().all(|byte| byte.is_ascii_digit()))?;
+            number.parse::<i64>().ok()?.checked_mul(unit_seconds)
+        });
+        let duration = seconds.map(SignedDuration::from_secs).filter(SignedDuration::is_positive);
         duration.map(Self).ok_or_else(|| format!("`{text}` is not a duration above 0, such as 12h, 7d or 4w"))
     }
 }
@@ -46,7 +52,8 @@ impl TryFrom<String> for ClusterDuration {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let duration = parse_positive_duration(&text).map(Self);
+        let duration = PolicyDuration::try_from(text.clone()).map(|duration| duration.0).ok();
+        let duration = duration.or_else(|| parse_positive_duration(&text)).map(Self);
         duration.ok_or_else(|| format!("`{text}` is not a duration above 0, such as 1h 30m, 7d or 4w"))
     }
 }
@@ -88,6 +95,7 @@ mod tests {
         let seconds = |text: &str| PolicyDuration::try_from(text.to_owned()).map(|age| age.0.as_secs());
         assert_eq!(seconds("90s"), Ok(90));
         assert_eq!(seconds("007s"), Ok(7));
+        assert_eq!(seconds("9999999d"), Ok(9_999_999 * 86_400));
         assert_eq!(seconds("5m"), Ok(5 * 60));
         assert_eq!(seconds("12h"), Ok(12 * 3_600));
         assert_eq!(seconds("7d"), Ok(7 * 24 * 3_600));
