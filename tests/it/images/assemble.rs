@@ -111,6 +111,7 @@ fn every_kind_of_source_gives_the_same_index() {
         vec!["--from-tags", &target, "--suffix", "amd64,arm64"],
         vec!["--from-tags", &target, "--suffix", "aarch64-linux,x86_64-linux"],
         vec!["--suffix", "amd64,arm64"],
+        vec!["--arch", "amd64,arm64"],
         vec!["--suffix", "linux/amd64,linux/arm64"],
         vec!["--digests", "digests"],
         vec!["--descriptor", "handed-over"],
