@@ -1,4 +1,4 @@
-//! Reads the release logs, proofs and images that the [rules of release logs](quorate_verify::anchor::check) need.
+//! Reads the release logs, proofs and images that the [rules of release logs](quorate_verify::release_log::check) need.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

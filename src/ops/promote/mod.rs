@@ -13,8 +13,8 @@
 //! | `followed_branch` | notices a new commit on the branch of `--fetch-policy` |
 //! | `progress` | the state that outlasts an attempt, and a change of the policy |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
-//! | `tag_write` | the state of one tag, from its planned step to its report |
-//! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
+//! | `tag_state` | the state of one tag, from its planned step to its report |
+//! | `tag_transaction` | writes tags, reads them back, and restores them after a failure |
 //! | `taken_version` | a version tag that another release has, while votes are missing |
 //! | `unmoved_tags` | where tags such as `latest` stay after a refusal |
 //! | `preview` | the steps up to the plan, for `status` |

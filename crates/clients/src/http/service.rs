@@ -120,6 +120,17 @@ impl ServiceClient {
         self.send_post(RequestUrl::Public(url), body).await
     }
 
+    /// Like [`post`](Self::post). Plain http is an error, except for loopback and hosts that the user allowed.
+    #[cfg(feature = "anchor-evm")]
+    pub(crate) async fn post_over_https(
+        &self,
+        url: &SecretUrl,
+        body: &RequestBody,
+    ) -> Result<ServiceResponse, Error> {
+        self.require_https(url.expose())?;
+        self.send_post(RequestUrl::Secret(url), body).await
+    }
+
     /// Like [`post`](Self::post), but each status other than 2xx is an error.
     pub(crate) async fn deliver(&self, url: &SecretUrl, body: &RequestBody) -> Result<(), Error> {
         let url = RequestUrl::Secret(url);

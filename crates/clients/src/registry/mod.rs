@@ -21,7 +21,7 @@
 //!   presence                               whether a manifest or a blob exists
 //!   referrers, tag_list                    lists
 //!   pages, tag_page_size                   the pages of a list
-//!   tag_put, late_tags                     write a tag, and wait until the registry returns it
+//!   tag_requests, late_tags                write a tag, and wait until the registry returns it
 //!   tags, untag_probe, deletion            remove a tag or a manifest
 //!   retention                              manifests that outlive their tags
 //!   push_rights                            what a login may do

@@ -80,10 +80,10 @@ enum AudienceClaim {
 }
 
 impl IdentityTokenSource {
-    /// Like [`get`](Self::get), for another audience.
+    /// Gets a token for `audience` that is valid for at least five more seconds.
     ///
     /// # Errors
-    /// As [`get`](Self::get).
+    /// When there is no token, or it has expired or has another audience.
     pub async fn obtain_token(
         &self,
         service: &ServiceClient,

@@ -1,7 +1,7 @@
 //! Records of releases.
 //!
 //! `tests/anchor/releases.json` has records and their roots, for other implementations. This file computes them a
-//! second time, from the format in `anchor/release.rs` and with the tree of the test bed.
+//! second time, from the format in `release_log/release.rs` and with the tree of the test bed.
 
 use std::fs;
 
