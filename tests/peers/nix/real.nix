@@ -105,7 +105,7 @@ in
       in
       run "image-${name}.json" { } ''
         nix2container image $out ${configuration} ${toString layers} ${named} \
-          --suffix ${if system == "aarch64-linux" then "arm64" else "amd64"}
+          --arch ${if system == "aarch64-linux" then "arm64" else "amd64"}
       '';
   };
 
