@@ -340,6 +340,16 @@ mod tests {
     }
 
     #[test]
+    fn the_debug_output_of_a_hint_has_no_login() {
+        let text = "check `https://ci:secret@r.example/app`, or run ";
+        let error =
+            Error::undecided("failed").hint_with_command(text, PrintedCommand::new("verify", "app:1"));
+
+        let printed = format!("{:?}", error.add_hint(text));
+        assert!(printed.contains("r.example/app") && !printed.contains("secret"), "{printed}");
+    }
+
+    #[test]
     fn a_clone_keeps_the_type_of_each_cause() {
         let error = Error::undecided("outer").caused_by(Error::undecided("middle").caused_by(fmt::Error));
 

@@ -26,12 +26,12 @@ enum HintEnding {
 impl Hint {
     /// A hint that ends with a command.
     pub fn with_command(start: impl Into<String>, command: PrintedCommand) -> Self {
-        Self { start: start.into(), ending: Some(HintEnding::Command(command)) }
+        Self { ending: Some(HintEnding::Command(command)), ..Self::from(start) }
     }
 
     /// A hint that ends with the advice to add an option. `start` states when to do that.
     pub fn with_missing_option(start: impl Into<String>, name: &'static str, value: String) -> Self {
-        Self { start: start.into(), ending: Some(HintEnding::MissingOption { name, value }) }
+        Self { ending: Some(HintEnding::MissingOption { name, value }), ..Self::from(start) }
     }
 
     /// Gives the command at the end the options of the user.
@@ -54,7 +54,8 @@ impl Hint {
 
 impl<T: Into<String>> From<T> for Hint {
     fn from(text: T) -> Self {
-        Self { start: text.into(), ending: None }
+        // `Debug` prints this field, as when the `main` of a caller returns an error.
+        Self { start: remove_logins_from_text(&text.into()), ending: None }
     }
 }
 
