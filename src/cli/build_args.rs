@@ -23,7 +23,7 @@ const SHORT_COMMIT_CHARS: usize = 12;
 #[derive(Args, Clone)]
 #[command(next_help_heading = "Build")]
 pub(super) struct BuildArgs {
-    /// Name of the builder in the policy
+    /// Name of the builder in the policy [default: for `attest`, the owner of the key]
     #[arg(long, value_name = "ID", env = "QUORATE_BUILDER")]
     pub(super) builder: Option<String>,
     /// Platform of the build, such as `amd64` [default: of the built image]

@@ -71,6 +71,11 @@ impl SigningArgs {
             || self.tsa_url.is_some()
     }
 
+    /// Whether the options decide how public a signature is. Otherwise, the policy does.
+    pub(super) fn names_level_or_services(&self) -> bool {
+        self.transparency.is_some() || self.has_explicit_services()
+    }
+
     /// The key of `--key`, which `key_variable` also sets. `None` if the identity of a job signs.
     pub(super) async fn load_key(
         &self,

@@ -46,7 +46,7 @@ impl AttestArgs {
             return error.hint(hint);
         }
 
-        // The options of a job are in its file, and its builder must not be guessed.
+        // The options of a job are in its file, and its key must not be guessed.
         let is_job = ci::is_ci_job() || self.signing.identity_token.is_some();
         if error.kind() != ErrorKind::Request || is_job {
             return error;
@@ -177,7 +177,7 @@ impl AttestArgs {
             }
         }
 
-        if self.signing.transparency.is_none() && !self.signing.has_explicit_services() {
+        if !self.signing.names_level_or_services() {
             let trust = policy.zip(builder).and_then(|(policy, builder)| policy.trusts().get(&builder.trust));
             let level = match trust.map(TransparencyLevel::required_by).filter(|level| !level.has_log()) {
                 // The request also works without it, so it is no reason for a new command.

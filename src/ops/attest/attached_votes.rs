@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::future::try_join;
-use quorate_clients::registry::{CollectedBundles, Referrers, Registry, UnlistedVotes, VoteSearch};
+use quorate_clients::registry::{CollectedBundles, Registry, UnlistedVotes, VoteSearch};
 use quorate_judge::image_parts::VOTE_PREDICATE_TYPES;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, Slot, media_type};
@@ -22,23 +23,14 @@ pub(super) async fn fetch_attached_votes(
     slot: &Slot,
 ) -> Result<(CollectedBundles, Vec<String>), Error> {
     let slots = std::slice::from_ref(slot);
-    let referrers = registry.fetch_referrers(repository, image).await?;
-    let lists_bundle = matches!(&referrers, Referrers::Listed(listed) if listed.iter().any(is_bundle));
-
     let search = VoteSearch { repository, subject: image, slots, predicate_types: &VOTE_PREDICATE_TYPES };
-    let (votes, mut warnings) =
-        try_join(registry.read_votes_with_referrers(search, referrers, UnlistedVotes::Read), async {
-            if lists_bundle {
-                Ok(Vec::new())
-            } else {
-                find_legacy_signatures(registry, repository, image).await
-            }
-        })
-        .await?;
+    let legacy_warnings = find_legacy_signatures(registry, repository, image).map(Ok);
+    let (votes, legacy_warnings) =
+        try_join(registry.read_votes(search, UnlistedVotes::Read), legacy_warnings).await?;
 
-    if !votes.bundles.is_empty() || votes.others.iter().any(is_bundle) {
-        warnings.clear();
-    }
+    // Only the first bundle hides older signatures.
+    let has_bundle = !votes.bundles.is_empty() || votes.others.iter().any(is_bundle);
+    let warnings = if has_bundle { Vec::new() } else { legacy_warnings? };
     Ok((votes, warnings))
 }
 

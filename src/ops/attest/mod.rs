@@ -24,7 +24,6 @@ pub(crate) mod vote_content;
 mod vote_ref;
 
 use quorate_clients::registry::Registry;
-use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::attest::AttestOutcome;
 use quorate_storage::store_origin::describe_downloaded_paths;
 use quorate_system::messages::Messages;
@@ -59,11 +58,11 @@ pub(crate) async fn attest_own_builds(
 
     let request = own.to_vote_request(context)?;
     let repository = &request.image.repository;
-    let image = fetch_required_manifest(registry, &request.image).await?;
+    let image = own.fetch_image().await?;
     own.check_platforms_of_digest_folder(&image)?;
 
     let mut outcomes =
-        sign_votes_for_inputs(context, &request, Some(&own.inputs), &image, load_trusts, messages).await?;
+        sign_votes_for_inputs(context, &request, Some(own), &image, load_trusts, messages).await?;
     if outcomes.iter().any(|outcome| matches!(outcome, AttestOutcome::Differs(_))) {
         Box::pin(explain_mismatches(registry, repository, &own.inputs, &mut outcomes, messages)).await;
     }

@@ -21,6 +21,7 @@ use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, 
 use super::existing_votes::ExistingVotes;
 use super::new_bundle::{sign_and_store_vote, write_bundle_file};
 use super::other_nar_hash::describe_other_nar_hashes;
+use super::own_builds::OwnBuilds;
 use super::prepared_vote::PreparedVote;
 use super::request::{VoteContext, VoteRequest};
 use super::room;
@@ -61,20 +62,22 @@ pub(crate) async fn sign_new_votes(
     sign_votes_for_inputs(context, request, None, image, load_trusts, messages).await
 }
 
-/// Like [`sign_new_votes`]. If a user has named the results, as `inputs`, it also looks for mistakes in them.
+/// Like [`sign_new_votes`]. If a user has named the results, as `own`, it also looks for mistakes in them.
 pub(super) async fn sign_votes_for_inputs(
     VoteContext { registry, signing, policy, policy_trusts }: VoteContext<'_>,
     request: &VoteRequest,
-    inputs: Option<&VoteInputs<'_>>,
+    own: Option<&OwnBuilds<'_>>,
     image: &RawManifest,
     load_trusts: impl AsyncFn(&Policy) -> Result<NamedTrusts, Error>,
     messages: &impl Messages,
 ) -> Result<Vec<AttestOutcome>, Error> {
+    let inputs = own.map(|own| &own.inputs);
+    let reader = own.map_or(registry, |own| &own.image_reader);
     let cache = if request.options.use_layer_cache { LayerCache::open() } else { LayerCache::default() };
     let compared = request
         .builds
         .iter()
-        .map(|build| prepare_vote(registry, image, request, build, inputs, &cache, messages));
+        .map(|build| prepare_vote(reader, image, request, build, inputs, &cache, messages));
     // The search for earlier votes needs the signer.
     let (mut compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
     if inputs.is_some() {

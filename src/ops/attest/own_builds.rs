@@ -1,9 +1,11 @@
 //! From the options of `attest` to the request for votes: the builder, its builds and its slot.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use quorate_clients::registry::RawManifest;
-use quorate_system::ci;
+use futures_util::FutureExt as _;
+use futures_util::future::try_join;
+use quorate_clients::registry::{RawManifest, Registry};
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, Slot};
@@ -39,6 +41,10 @@ pub(crate) struct OwnBuilds<'a> {
     options: &'a AttestOptions,
     pub(super) inputs: VoteInputs<'a>,
     pub(crate) builds: Vec<BuildPredicate>,
+    /// Downloads each manifest and configuration once, also if both `--digests` and the image have it.
+    pub(super) image_reader: Registry,
+    /// The image that gets the votes, if it was read together with `--digests`.
+    image: Option<Result<RawManifest, Error>>,
 }
 
 impl AttestOptions {
@@ -50,7 +56,18 @@ impl AttestOptions {
     ) -> Result<OwnBuilds<'_>, Error> {
         let VoteContext { registry, signing, policy, .. } = context;
         let builder = self.find_builder_name(policy, signing.method.public_key())?;
-        let pushed = self.read_pushed_builds(context, messages).await?;
+        let image_reader = registry.with_download_cache();
+
+        let (pushed, image) = match &self.digest_folder {
+            Some(folder) => {
+                let pushed = self.read_pushed_builds(&image_reader, folder, policy, messages);
+                // A mistake in the options is reported before a missing image.
+                let image = fetch_required_manifest(&image_reader, &self.image).map(Ok);
+                let (pushed, image) = Box::pin(try_join(pushed, image)).await?;
+                (Some(pushed), Some(image))
+            }
+            None => (None, None),
+        };
 
         let stated = StatedBuild { builder, ..self.build.clone() };
         let release = VotedRelease::new(&self.image, policy);
@@ -63,11 +80,10 @@ impl AttestOptions {
                 inputs.check_labels_of_pushed_build(build, CheckedStatement::Vote).await?;
             }
         }
-        Ok(OwnBuilds { options: self, inputs, builds })
+        Ok(OwnBuilds { options: self, inputs, builds, image_reader, image })
     }
 
-    /// The builder of `--builder`, or the owner of the key. CI jobs must name the builder: a job with the secret of another
-    /// builder must not vote as this builder by accident.
+    /// The builder of `--builder`, or the owner of the key.
     fn find_builder_name(
         &self,
         policy: Option<&Policy>,
@@ -85,16 +101,17 @@ impl AttestOptions {
             ))
             .hint_policy_change(UNKNOWN_KEY_HINT)
         })?;
-        Ok((!ci::is_ci_job()).then(|| owner.name.clone()))
+        Ok(Some(owner.name.clone()))
     }
 
     /// The builds of `--digests`.
-    async fn read_pushed_builds(
+    async fn read_pushed_builds<'a>(
         &self,
-        VoteContext { registry, policy, .. }: VoteContext<'_>,
+        registry: &Registry,
+        folder: &'a Path,
+        policy: Option<&Policy>,
         messages: &impl Messages,
-    ) -> Result<Option<PushedBuilds<'_>>, Error> {
-        let Some(folder) = &self.digest_folder else { return Ok(None) };
+    ) -> Result<PushedBuilds<'a>, Error> {
         let repository = &self.image.repository;
         let mut pushed = PushedBuilds::read(registry, folder, repository, self.build.system, policy).await?;
 
@@ -113,11 +130,19 @@ impl AttestOptions {
         if let Some(warning) = pushed.describe_guessed_variant() {
             messages.warn(&warning);
         }
-        Ok(Some(pushed))
+        Ok(pushed)
     }
 }
 
 impl OwnBuilds<'_> {
+    /// The image that gets the votes.
+    pub(super) async fn fetch_image(&self) -> Result<RawManifest, Error> {
+        match &self.image {
+            Some(read) => read.clone(),
+            None => fetch_required_manifest(&self.image_reader, &self.options.image).await,
+        }
+    }
+
     pub(super) fn to_vote_request(
         &self,
         VoteContext { signing, policy, .. }: VoteContext<'_>,

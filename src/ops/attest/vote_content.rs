@@ -240,7 +240,7 @@ impl<'a> VoteInputs<'a> {
 
         if self.stated.builder.is_none() {
             problems.push("`--builder` must be given".to_owned());
-            hints.push("`--builder` is the name in the policy, and a CI job must always give it");
+            hints.push("`--builder` is the name in the policy. `attest` finds it itself if it has the policy and a key");
         }
         if self.stated.lacks_result() && self.pushed.is_none() {
             problems.push(MISSING_RESULT.to_owned());

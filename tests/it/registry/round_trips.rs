@@ -216,10 +216,9 @@ fn promote_without_the_referrers_api() {
 #[test]
 fn attest_and_inspect() {
     with_meter(|meter| {
-        // With the referrers API, votes that are not listed are searched for at the same time as older
-        // signatures: this is one more request, but no more round trip.
+        // The builder's own tags and older signatures are searched for at the same time as the referrers.
         // `inspect` also reads cosign's three tags, the referrers tag, and the tags of three builders.
-        for (referrers, attest, list) in [(true, (12, 8), (6 + 4 + 3, 4)), (false, (20, 14), (12 + 3, 4))] {
+        for (referrers, attest, list) in [(true, (12, 7), (6 + 4 + 3, 4)), (false, (20, 12), (12 + 3, 4))] {
             let env = start_bearer_env(referrers);
             let release = env.assemble_candidate("git-1", "hello");
             let image = &release.images[0];
@@ -245,6 +244,35 @@ fn attest_and_inspect() {
             ];
             meter.assert_cost(&env, &arguments, attest.0, attest.1);
             meter.assert_cost(&env, &["inspect", &by_digest], list.0, list.1);
+        }
+    });
+}
+
+#[test]
+fn attest_in_a_merge_job() {
+    with_meter(|meter| {
+        for (referrers, requests, depth) in [(true, 25, 8), (false, 39, 13)] {
+            let env = start_bearer_env(referrers);
+            env.add_rules("agree = \"image\"");
+            let release = env.assemble_candidate("git-1", "hello");
+            std::fs::create_dir(env.path("digests")).unwrap();
+            for (number, image) in release.images.iter().enumerate() {
+                env.write(&format!("digests/{number}"), &image.manifest_digest);
+            }
+
+            let attest = ["attest", &release.reference, "--digests=digests", "--key=github.key"];
+            let origin = ["--commit", quorate_support::COMMIT, "--sequence=1", "--no-infer"];
+            meter.assert_cost(&env, &[&attest[..], &origin].concat(), requests, depth);
+
+            let sent = env.bed.registry.requests();
+            for digest in release.images.iter().flat_map(|one| [&one.manifest_digest, &one.config_digest]) {
+                let downloads = sent.iter().filter(|request| {
+                    request.status == Some(200)
+                        && request.path.ends_with(digest)
+                        && !request.path.contains("/referrers/")
+                });
+                assert_eq!(downloads.count(), 1, "{digest}");
+            }
         }
     });
 }

@@ -1119,16 +1119,9 @@ note: using builder github, platform linux/amd64 and linux/arm64
 --- exit code 0
 
 "#]]);
-    // A CI job with the wrong key must not vote as another builder.
-    let run = env.quorate_with(&both, &[("CI", "true")]).exits(2);
-    run.shows(snapbox::str![[r#"
---- stderr
-error: `--builder` must be given
-
-hint: `--builder` is the name in the policy, and a CI job must always give it
---- exit code 2
-
-"#]]);
+    let in_job = |more: &[&str]| env.quorate_with(&[&both[..], more].concat(), &[("CI", "true")]).exits(0);
+    in_job(&[]).notes("using builder github");
+    in_job(&["--builder", "basement"]).notes("will not count this vote").notes("(builder-claim)");
 
     env.quorate(&["key", "generate", "new.key"]).exits(0);
     let unknown =
