@@ -33,7 +33,8 @@ pub(super) struct BuildArgs {
     pub(super) system: Option<NixSystem>,
     /// Commit of the build [default: of the CI job and the checkout]
     ///
-    /// The default needs a checkout without changes, at the commit of the CI job.
+    /// The default needs a checkout without changes, at the commit of the CI job. The option also overrides the tag of
+    /// the candidate, the git tag in `--ref`, and the revision label of the image, if they name another commit.
     #[arg(long, value_name = "COMMIT", env = "QUORATE_COMMIT")]
     commit: Option<CommitHash>,
     /// Number that orders the releases [default: the commit time, in seconds since 1970]

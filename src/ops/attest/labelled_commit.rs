@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_image::release::{MIN_HASH_DIGITS, is_revision_of_commit};
 use quorate_system::ci::git;
-use quorate_types::oci::annotation;
+use quorate_types::oci::{ImageConfig, Manifest, annotation};
 use quorate_verify::attestation::BuildPredicate;
 use quorate_verify::attestation::source::is_same_source;
 
@@ -26,14 +26,6 @@ pub(super) struct LabelledCommit {
     pub(super) is_dirty: bool,
 }
 
-/// The statement that a check of labels can stop.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum CheckedStatement {
-    Vote,
-    /// A wrong dissent blocks an honest release, so it is also stopped by weaker signs.
-    Dissent,
-}
-
 impl LabelledCommit {
     /// `None` unless the revision looks like a hash.
     pub(super) fn parse(labels: &BTreeMap<String, String>) -> Option<Self> {
@@ -49,17 +41,18 @@ impl LabelledCommit {
         })
     }
 
+    /// The commits that the labels of a configuration and the annotations of its manifest state.
+    pub(super) fn list_of_image(config: &ImageConfig, manifest: &Manifest) -> Vec<Self> {
+        [&config.labels, &manifest.annotations].into_iter().filter_map(Self::parse).collect()
+    }
+
+    pub(super) fn has_same_revision(&self, other: &Self) -> bool {
+        (&self.hash, self.is_dirty) == (&other.hash, other.is_dirty)
+    }
+
     /// Whether this is another state of the project that `build` belongs to. The labels of another project come from a base
     /// image. `policy_sources` are further addresses of the project.
-    pub(super) async fn contradicts(
-        &self,
-        build: &BuildPredicate,
-        policy_sources: &[String],
-        statement: CheckedStatement,
-    ) -> bool {
-        if statement == CheckedStatement::Vote && (self.source.is_none() || self.is_dirty) {
-            return false;
-        }
+    pub(super) async fn contradicts(&self, build: &BuildPredicate, policy_sources: &[String]) -> bool {
         if !self.is_dirty && is_revision_of_commit(&self.hash, build.commit.as_str()) {
             return false;
         }

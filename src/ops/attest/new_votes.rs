@@ -25,7 +25,7 @@ use super::own_builds::OwnBuilds;
 use super::prepared_vote::PreparedVote;
 use super::request::{VoteContext, VoteRequest};
 use super::room;
-use super::slip_check::SlipCheck;
+use super::slip_check::{SlipCheck, check_labels_of_vote};
 use super::uncounted_votes::VoteJudge;
 use super::vote_content::VoteInputs;
 
@@ -250,6 +250,9 @@ async fn prepare_vote(
         None if request.options.record_dissent => return Ok(VotePreparation::Undisputed),
         None => StatementClaim::Build,
     };
+    if let Some(inputs) = inputs.filter(|_| claim == StatementClaim::Build) {
+        Box::pin(check_labels_of_vote(registry, inputs, build, repository, &manifest)).await?;
+    }
 
     let mut statement = Statement {
         name: repository.clone(),

@@ -6,15 +6,14 @@ use futures_util::FutureExt as _;
 use futures_util::future::try_join;
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_judge::image_parts::fetch_required_manifest;
+use quorate_system::clock;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, Repository, Slot};
-use quorate_types::policy_change::remind_of_changed_policy;
+use quorate_types::oci::{NixSystem, Reference, Repository, Slot};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{BuildPredicate, PublicKey};
-use quorate_verify::policy::{AgreementLevel, Policy};
+use quorate_verify::policy::{AgreementLevel, Builder, Policy};
 
-use super::labelled_commit::CheckedStatement;
 use super::pushed_builds::PushedBuilds;
 use super::request::{VoteContext, VoteOptions, VoteRequest, needs_contract_signature};
 use super::stated_build::StatedBuild;
@@ -73,13 +72,6 @@ impl AttestOptions {
         let release = VotedRelease::new(&self.image, policy);
         let inputs = VoteInputs::read(registry, stated, pushed, release).await?;
         let builds = inputs.resolve_builds(registry, messages).await?;
-
-        // For a dissent, the labels are checked later, so that one platform does not stop the others.
-        if !self.vote.record_dissent {
-            for build in &builds {
-                inputs.check_labels_of_pushed_build(build, CheckedStatement::Vote).await?;
-            }
-        }
         Ok(OwnBuilds { options: self, inputs, builds, image_reader, image })
     }
 
@@ -115,22 +107,41 @@ impl AttestOptions {
         let repository = &self.image.repository;
         let mut pushed = PushedBuilds::read(registry, folder, repository, self.build.system, policy).await?;
 
-        match policy.map(|policy| policy.agreement_for_target(repository, self.build.target.as_deref())) {
-            Some(AgreementLevel::Image) => {}
-            Some(AgreementLevel::Build) => messages.warn(&remind_of_changed_policy(
-                "the policy compares the narHashes of build results, and `--digests` only shows the image. So the vote of a \
-                 builder with `--result` would be a dissent; add `agree = \"image\"` to `[[image]]`",
-            )),
-            None => messages.note("votes from `--digests` need `agree = \"image\"` in the policy"),
-        }
-
         if let Some(system) = self.build.system {
             pushed = pushed.select_system(system)?;
         }
         if let Some(warning) = pushed.describe_guessed_variant() {
             messages.warn(&warning);
         }
+
+        match policy {
+            // A dissent is about another image, so its narHash has no effect.
+            Some(_) if self.vote.record_dissent => {}
+            Some(policy) => self.require_agreement_on_image(policy, &pushed.list_systems())?,
+            None => messages.note("votes from `--digests` need `agree = \"image\"` in the policy"),
+        }
         Ok(pushed)
+    }
+
+    /// Refuses `--digests` if the policy would count its vote as a dissent from another builder with the same image.
+    fn require_agreement_on_image(&self, policy: &Policy, systems: &[NixSystem]) -> Result<(), Error> {
+        let repository = &self.image.repository;
+        let compares_nar_hashes = !policy.rules_for_repository(repository).is_empty()
+            && policy.agreement_for_target(repository, self.build.target.as_deref()) == AgreementLevel::Build;
+
+        let now = clock::now();
+        let has_several_builders = |system: &NixSystem| {
+            let can_vote = |builder: &&Builder| builder.can_vote_for(*system) && builder.can_sign_at(now);
+            policy.builders().iter().filter(can_vote).count() > 1
+        };
+        if !compares_nar_hashes || !systems.iter().any(has_several_builders) {
+            return Ok(());
+        }
+
+        Err(Error::invalid_request(
+            "nothing was signed: the policy compares the narHashes of its builders' results, and `--digests` only shows the image",
+        )
+        .hint_policy_change("add `agree = \"image\"` to `[[image]]`, or equal images count as a dissent"))
     }
 }
 

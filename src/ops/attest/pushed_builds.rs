@@ -162,11 +162,10 @@ impl<'a> PushedBuilds<'a> {
 
 impl PushedBuild {
     fn new(image: &SourceImage, repository: &Repository) -> Self {
-        let labels = [&image.config.labels, &image.manifest.annotations];
         Self {
             manifest: repository.at_digest(image.manifest.digest()),
             config_digest: image.config.digest,
-            labelled_commits: labels.into_iter().filter_map(LabelledCommit::parse).collect(),
+            labelled_commits: LabelledCommit::list_of_image(&image.config, &image.manifest),
             guessed_variant: image.describe_guessed_variant(),
         }
     }

@@ -1,7 +1,9 @@
-//! Stops a dissent whose difference comes from a wrong input of the builder. It would block an honest release.
+//! Stops a statement that comes from a wrong input of the builder. A dissent would block an honest release, and a vote
+//! would approve the image of another commit.
 //!
 //! The author of a candidate must not be able to pass off a real difference as a slip. So a platform is only read from a
-//! configuration that has the digest in question, and is compared as `verify` does. Only the builder's own labels count.
+//! configuration that has the digest in question, and is compared as `verify` does. Only the builder's own labels count,
+//! and only if the pushed image lacks them.
 
 use futures_util::future::join;
 use quorate_clients::registry::{Access, Registry};
@@ -9,12 +11,12 @@ use quorate_report::attest::BuildMismatch;
 use quorate_storage::pushed_config::{self, PUSHED_BUILD_ADVICE};
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, ImageConfig, Manifest, Reference, media_type};
+use quorate_types::oci::{Digest, ImageConfig, Manifest, Reference, Repository, media_type};
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::BuildPredicate;
 
 use super::attached_votes::limit_optional_reads;
-use super::labelled_commit::{CheckedStatement, LabelledCommit};
+use super::labelled_commit::LabelledCommit;
 use super::vote_content::VoteInputs;
 
 /// A build, and the pushed image from which it differs.
@@ -49,15 +51,21 @@ impl SlipCheck<'_> {
         }
 
         let registry = &limit_optional_reads(registry);
-        let (pushed, built) =
-            join(self.fetch_pushed_config(registry), self.find_built_content(registry)).await;
+        let (pushed, built) = join(
+            fetch_config(registry, &self.image.repository, self.pushed),
+            self.find_built_content(registry),
+        )
+        .await;
         if let Ok(Some(config)) = &pushed {
             self.check_pushed_config(config)?;
         }
         if let Ok(Some(content)) = &built {
-            self.check_built_content(content).await?;
+            self.check_built_content(content)?;
         }
-        self.inputs.check_labels_of_pushed_build(self.build, CheckedStatement::Dissent).await?;
+        if let Ok(Some(config)) = &pushed {
+            let built = built.as_ref().ok().and_then(Option::as_ref);
+            self.check_labels(built, config).await?;
+        }
 
         if let Some(error) = pushed.err().or(built.err()) {
             let platform = self.build.system.platform();
@@ -67,12 +75,16 @@ impl SlipCheck<'_> {
         Ok(())
     }
 
-    async fn fetch_pushed_config(&self, registry: &Registry) -> Result<Option<ImageConfig>, Error> {
-        let config = &self.pushed.config;
-        let repository = &self.image.repository;
-        let bytes =
-            registry.fetch_blob(repository, config.digest, Some(config.size), ImageConfig::MAX_BYTES).await?;
-        Ok(bytes.and_then(|bytes| ImageConfig::parse(&bytes).ok()))
+    /// A label that both images have explains no difference. It may come from a base image, or from each build.
+    async fn check_labels(&self, built: Option<&BuiltContent>, pushed: &ImageConfig) -> Result<(), Error> {
+        let built = match built {
+            Some(BuiltContent::Config(config)) => Some(config),
+            Some(BuiltContent::ManifestOrIndex) | None => None,
+        };
+        let of_pushed = LabelledCommit::list_of_image(pushed, self.pushed);
+        let is_only_built =
+            |own: &LabelledCommit| !of_pushed.iter().any(|other| other.has_same_revision(own));
+        self.inputs.check_labels(self.build, built, is_only_built).await
     }
 
     /// Reads the builder's own image. If the builder only has a digest, the registry may have its content.
@@ -124,15 +136,12 @@ impl SlipCheck<'_> {
             )
     }
 
-    async fn check_built_content(&self, content: &BuiltContent) -> Result<(), Error> {
+    fn check_built_content(&self, content: &BuiltContent) -> Result<(), Error> {
         let platform = self.build.system.platform();
         let metadata = self.inputs.find_metadata_file(self.build.system);
 
         match (content, metadata) {
-            (BuiltContent::Config(config), _) if config.matches_platform(&platform) => {
-                let labelled = LabelledCommit::parse(&config.labels);
-self.inputs.check_labels(self.build, labelled.as_slice(), CheckedStatement::Dissent).await
-            }
+            (BuiltContent::Config(config), _) if config.matches_platform(&platform) => Ok(()),
             (BuiltContent::Config(config), _) => {
                 let error = Error::invalid_request(format!(
                     "the configuration that is given for {platform} belongs to an image for {}",
@@ -153,4 +162,28 @@ self.inputs.check_labels(self.build, labelled.as_slice(), CheckedStatement::Diss
             .hint("leave out `--config-digest`, and name the image of your own build with `--result`")),
         }
     }
+}
+
+/// Refuses the vote for a build that matches the pushed image, if its labels state another commit.
+///
+/// A builder can commit its changes after the build, so a label with `-dirty` shows no wrong input here.
+pub(super) async fn check_labels_of_vote(
+    registry: &Registry,
+    inputs: &VoteInputs<'_>,
+    build: &BuildPredicate,
+    repository: &Repository,
+    pushed: &Manifest,
+) -> Result<(), Error> {
+    let config = fetch_config(registry, repository, pushed).await?;
+    inputs.check_labels(build, config.as_ref(), |labelled| !labelled.is_dirty).await
+}
+
+async fn fetch_config(
+    registry: &Registry,
+    repository: &Repository,
+    Manifest { config, .. }: &Manifest,
+) -> Result<Option<ImageConfig>, Error> {
+    let bytes =
+        registry.fetch_blob(repository, config.digest, Some(config.size), ImageConfig::MAX_BYTES).await?;
+    Ok(bytes.and_then(|bytes| ImageConfig::parse(&bytes).ok()))
 }

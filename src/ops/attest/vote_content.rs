@@ -11,12 +11,12 @@ use quorate_system::ci::origin::{self, BuildOrigin};
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
-use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag, TagOrDigest};
+use quorate_types::oci::{Digest, ImageConfig, NixSystem, Reference, Repository, Tag, TagOrDigest};
 use quorate_verify::attestation::{BuildContent, BuildPredicate, CommitHash};
 use quorate_verify::policy::model::version::GitTagTemplate;
 use quorate_verify::policy::{ImageRule, Policy};
 
-use super::labelled_commit::{CheckedStatement, LabelledCommit};
+use super::labelled_commit::LabelledCommit;
 use super::pushed_builds::PushedBuilds;
 use super::stated_build::StatedBuild;
 use super::vote_ref::VoteRefFinder;
@@ -123,29 +123,25 @@ impl<'a> VoteInputs<'a> {
         self.options_for_system(system).ok()?.metadata
     }
 
-    /// [`Self::check_labels`] for the image of `--digests`.
-    pub(super) async fn check_labels_of_pushed_build(
-        &self,
-        build: &BuildPredicate,
-        statement: CheckedStatement,
-    ) -> Result<(), Error> {
-        let Some(pushed) = &self.pushed else { return Ok(()) };
-        self.check_labels(build, pushed.list_labelled_commits(build.system), statement).await
-    }
-
-    /// Refuses a build if the labels of its image state another commit, unless `--commit` is given.
+    /// Refuses a build if a label of its image states another commit, unless `--commit` is given. `config` is the configuration
+    /// of the build, and only the labels that `is_relevant` selects are compared.
     pub(super) async fn check_labels(
         &self,
         build: &BuildPredicate,
-        labels: &[LabelledCommit],
-        statement: CheckedStatement,
+        config: Option<&ImageConfig>,
+        is_relevant: impl Fn(&LabelledCommit) -> bool,
     ) -> Result<(), Error> {
         if self.stated.origin.commit.is_some() {
             return Ok(());
         }
 
+        let of_config = config.and_then(|config| LabelledCommit::parse(&config.labels));
+        let labels = match &self.pushed {
+            Some(pushed) => pushed.list_labelled_commits(build.system),
+            None => of_config.as_slice(),
+        };
         for labelled in labels {
-            if labelled.contradicts(build, &self.release.sources, statement).await {
+            if is_relevant(labelled) && labelled.contradicts(build, &self.release.sources).await {
                 return Err(self.other_commit_error(build, labelled));
             }
         }
@@ -202,7 +198,7 @@ impl<'a> VoteInputs<'a> {
         }
 
         let BuildOrigin { commit, sequence, source_uri, git_ref, .. } = origin;
-        let git_ref = self.resolve_ref(git_ref, &commit, may_use_git, messages).await;
+        let git_ref = self.resolve_ref(git_ref, &commit, may_use_git, messages).await?;
 
         let mut builds = Vec::new();
         for system in self.list_systems() {
@@ -268,36 +264,39 @@ impl<'a> VoteInputs<'a> {
         commit: &CommitHash,
         may_use_git: bool,
         messages: &dyn Messages,
-    ) -> Option<String> {
+    ) -> Result<Option<String>, Error> {
         let finder = VoteRefFinder::new(commit, &self.release.git_tags, &self.release.rules, messages);
         let git_ref = found.map(|name| finder.expand_ref(name));
         let is_ref_given = self.stated.origin.git_ref.is_some();
 
-        let other_commit = match &git_ref {
-            Some(given) if is_ref_given && may_use_git => finder.warn_of_other_commit(given).await,
+        let of_ref = match &git_ref {
+            Some(given) if is_ref_given && may_use_git => finder.find_other_commit_of_ref(given).await,
             _ => None,
         };
-        if let Some(candidate) = &self.release.candidate_tag {
-            finder.warn_of_other_candidate(candidate, other_commit.as_ref(), may_use_git).await;
-        }
+        let of_candidate = match &self.release.candidate_tag {
+            Some(candidate) => finder.find_other_commit_of_candidate(candidate, may_use_git).await,
+            None => None,
+        };
+        let is_commit_given = self.stated.origin.commit.is_some();
+        finder.check_other_commits(of_ref.into_iter().chain(of_candidate).collect(), is_commit_given)?;
 
         if is_ref_given || !may_use_git {
-            return git_ref;
+            return Ok(git_ref);
         }
         // The certificate of a CI job names the ref of the job.
         if git_ref.is_some() && origin::has_job_ref() {
-            return git_ref;
+            return Ok(git_ref);
         }
 
         if let Some(candidate) = &self.release.candidate_tag
             && let Some(tag) = finder.find_tag_of_candidate(candidate).await
         {
-            return Some(tag);
+            return Ok(Some(tag));
         }
 
-        let Some(branch) = git_ref else { return finder.find_only_version_tag().await };
+        let Some(branch) = git_ref else { return Ok(finder.find_only_version_tag().await) };
         finder.warn_of_unnamed_version(&branch).await;
-        Some(branch)
+        Ok(Some(branch))
     }
 
     fn options_for_system(&self, system: NixSystem) -> Result<SystemBuildOptions<'_>, Error> {

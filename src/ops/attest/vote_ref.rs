@@ -3,6 +3,7 @@
 use quorate_report::style::quote_for_shell;
 use quorate_system::ci::git;
 use quorate_system::messages::Messages;
+use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
@@ -29,6 +30,17 @@ pub(super) struct VoteRefFinder<'a> {
     messages: &'a dyn Messages,
     /// Kept for this vote only, because a caller of the library may change its folder or its git tags before the next vote.
     version_tags: OnceCell<Vec<String>>,
+}
+
+/// A name in the request that stands for another commit than the vote.
+pub(super) struct OtherCommit {
+    /// Such as "the tag `git-v1.4.2`".
+    subject: String,
+    hash: String,
+    /// The argument of `git checkout` for that commit.
+    revision: String,
+    /// A branch may have moved since the build, and a word that the checkout does not know may be no hash.
+    is_certain: bool,
 }
 
 impl<'a> VoteRefFinder<'a> {
@@ -88,60 +100,86 @@ impl<'a> VoteRefFinder<'a> {
         }
     }
 
-    /// Warns if the checkout has this ref on another commit, and returns that commit.
-    pub(super) async fn warn_of_other_commit(&self, git_ref: &str) -> Option<CommitHash> {
+    /// The commit that the checkout has for this ref, unless it is the commit of the vote.
+    pub(super) async fn find_other_commit_of_ref(&self, git_ref: &str) -> Option<OtherCommit> {
         let other = git::find_commit_of_ref(git_ref).await.filter(|other| other != self.commit)?;
         let name = ["refs/tags/", "refs/heads/"].iter().find_map(|kind| git_ref.strip_prefix(kind));
         let name = name.filter(|name| !name.starts_with('-')).unwrap_or(other.as_str());
 
-        self.warn_of_wrong_checkout(&format!("in the checkout, {git_ref}"), other.as_str(), name);
-        Some(other)
+        Some(OtherCommit {
+            subject: format!("in the checkout, {git_ref}"),
+            hash: other.to_string(),
+            revision: name.to_owned(),
+            is_certain: git_ref.starts_with("refs/tags/"),
+        })
     }
 
-    /// Warns if the tag of the candidate, or of one of its platforms, names another commit. `promote` would not count the vote
-    /// for this candidate. The commit `reported` has its warning already.
-    pub(super) async fn warn_of_other_candidate(
+    /// The commit in the tag of the candidate, or of one of its platforms, unless it is the commit of the vote.
+    pub(super) async fn find_other_commit_of_candidate(
         &self,
         tag: &Tag,
-        reported: Option<&CommitHash>,
         may_use_git: bool,
-    ) {
+    ) -> Option<OtherCommit> {
         let without_platform = list_platforms_in_tag(tag).pop().and_then(|named| named.rest.parse().ok());
         let candidate = without_platform.as_ref().unwrap_or(tag);
 
         let mut words = candidate.as_str().split(['-', '_', '.']);
         if words.any(|word| word.len() >= MIN_OWN_HASH_DIGITS && self.commit.as_str().starts_with(word)) {
-            return;
+            return None;
         }
 
         let in_checkout = if may_use_git { self.find_commit_of_candidate(candidate).await } else { None };
-        let named = match &in_checkout {
-            Some(commit) if commit == self.commit || Some(commit) == reported => None,
-            Some(commit) => Some(commit.as_str()),
-            None => parse_commit_in_candidate_tag(candidate),
+        let hash = match &in_checkout {
+            Some(commit) if commit == self.commit => return None,
+            Some(commit) => commit.as_str(),
+            None => parse_commit_in_candidate_tag(candidate)?,
         };
-        if let Some(hash) = named {
-            self.warn_of_wrong_checkout(
-                &format!("the tag `{tag}`"),
-                hash,
-                &format!("{hash:.SHOWN_HASH_DIGITS$}"),
-            );
-        }
+        Some(OtherCommit {
+            subject: format!("the tag `{tag}`"),
+            hash: hash.to_owned(),
+            revision: format!("{hash:.SHOWN_HASH_DIGITS$}"),
+            is_certain: in_checkout.is_some(),
+        })
     }
 
-    fn warn_of_wrong_checkout(&self, subject: &str, named_commit: &str, revision: &str) {
-        self.warn(&format!(
-            "{subject} names the commit {named_commit:.SHOWN_HASH_DIGITS$}, but the vote is for \
-             {:.SHOWN_HASH_DIGITS$}. Run `git checkout {}`, and build and attest again",
-            self.commit.as_str(),
-            quote_for_shell(revision)
-        ));
+    /// Refuses a request that certainly names another commit, unless it states its commit. Otherwise, it only warns.
+    pub(super) fn check_other_commits(
+        &self,
+        mut others: Vec<OtherCommit>,
+        is_commit_given: bool,
+    ) -> Result<(), Error> {
+        let describe = |OtherCommit { subject, hash, .. }: &OtherCommit| {
+            let own = self.commit.as_str();
+            to_printable_line(&format!(
+                "{subject} names the commit {hash:.SHOWN_HASH_DIGITS$}, but the vote is for {own:.SHOWN_HASH_DIGITS$}"
+            ))
+        };
+        let advise = |other: &OtherCommit| {
+            let revision = to_printable_line(&quote_for_shell(&other.revision));
+            format!("`git checkout {revision}`, and build and attest again")
+        };
+
+        if let Some(other) = others.iter().find(|other| other.is_certain && !is_commit_given) {
+            return Err(Error::invalid_request(describe(other)).hint(format!(
+                "run {}. If you mean to vote for this commit, state it with `--commit`",
+                advise(other)
+            )));
+        }
+
+        others.dedup_by(|later, first| later.hash == first.hash);
+        for other in &others {
+            self.warn(&format!("{}. Run {}", describe(other), advise(other)));
+        }
+        Ok(())
     }
 
     /// The commit that the checkout has for the hash or the version in the tag of a candidate.
     async fn find_commit_of_candidate(&self, candidate: &Tag) -> Option<CommitHash> {
         for word in list_commit_words(&candidate.as_str().to_ascii_lowercase()) {
-            if let Some(commit) = git::find_commit_by_hash(word).await {
+            // git also resolves a branch or a git tag whose name looks like a hash, such as `20261230`.
+            if let Some(commit) = git::find_commit_by_hash(word).await
+                && commit.as_str().starts_with(word)
+            {
                 return Some(commit);
             }
         }

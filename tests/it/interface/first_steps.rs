@@ -99,7 +99,7 @@ fn a_checkout_on_a_branch_votes_for_the_version_of_the_candidate() {
 }
 
 #[test]
-fn a_ref_that_names_another_commit_in_the_checkout_gets_a_warning() {
+fn a_ref_that_names_another_commit_in_the_checkout_is_refused() {
     let env = TestEnv::start();
     env.write("image.tar", build_image("amd64", "hello").docker_archive());
     for command in ["init -q", "commit -q --allow-empty -m first", "tag -m one v1.1.0"] {
@@ -109,7 +109,7 @@ fn a_ref_that_names_another_commit_in_the_checkout_gets_a_warning() {
     assert!(!run_line(&env, predicate).exits(0).stderr.contains("warning"));
 
     run_git(env.folder(), &["commit", "-q", "--allow-empty", "-m", "second"]);
-    run_line(&env, predicate).exits(0).notes("warning: in the checkout, refs/tags/v1.1.0 names the commit");
+    run_line(&env, predicate).exits(2).notes("error: in the checkout, refs/tags/v1.1.0 names the commit");
 }
 
 #[test]

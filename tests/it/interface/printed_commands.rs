@@ -312,27 +312,31 @@ fn a_vote_is_led_to_the_waiver_on_the_default_branch() {
 }
 
 #[test]
-fn a_vote_for_another_commit_than_the_candidate_gets_a_warning() {
+fn a_vote_for_another_commit_than_the_candidate_is_refused() {
     let user = start_with_committed_policy();
     let tagged = run_git(&user.env.path("app"), &["rev-parse", "HEAD"]);
     let by_hash = format!("git-{}", &tagged[..7]);
-    for candidate in [by_hash.as_str(), "git-abcdef0", "git-v9.9.9", "build-1234567"] {
+    // git resolves the name of this git tag, but it is no hash.
+    run_git(&user.env.path("app"), &["tag", "20261230"]);
+    let candidates =
+        [&*by_hash, "git-v1.4.3", "git-abcdef0", "git-v9.9.9", "build-1234567", "nightly-20261230"];
+    for candidate in candidates.iter().filter(|candidate| **candidate != "git-v1.4.3") {
         user.run(&format!("quorate assemble APP:{candidate} --from-tags 1.4.3")).exits(0);
     }
-    let is_warned = |candidate: &str| {
+    let vote = |candidate: &str| {
         let run =
             user.run(&format!("quorate attest APP:{candidate} --key ../home.key --result result-amd64"));
-        run.exits(0).stderr.contains(&format!("warning: the tag `{candidate}` names the commit"))
+        (run.code, run.stderr.contains(&format!("the tag `{candidate}` names the commit")))
     };
 
-    let candidates = [by_hash.as_str(), "git-v1.4.3", "git-abcdef0", "git-v9.9.9", "build-1234567"];
-    assert_eq!(candidates.map(is_warned), [false, false, true, false, false]);
+    let (signed, warned, refused) = ((0, false), (0, true), (2, true));
+    assert_eq!(candidates.map(vote), [signed, signed, warned, signed, signed, signed]);
 
     user.run("echo '# edited' >> quorate.toml; echo new > other; git add other").exits(0);
     let attest = "quorate attest APP:git-v1.4.3 --key ../home.key --result result-amd64";
     user.run(attest).exits(2).notes("needs a candidate of its own");
     run_git(&user.env.path("app"), &["commit", "-q", "-a", "-m", "policy"]);
-    assert_eq!(candidates.map(is_warned), [true, true, true, false, false]);
+    assert_eq!(candidates.map(vote), [refused, refused, warned, signed, signed, signed]);
 }
 
 #[test]

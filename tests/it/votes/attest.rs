@@ -1254,7 +1254,7 @@ fn a_vote_with_the_address_of_an_ssh_alias_is_told_its_option() {
 }
 
 #[test]
-fn a_vote_from_a_later_commit_ends_with_the_checkout_that_is_right() {
+fn a_later_commit_gets_no_vote_for_the_git_tag() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-v1.4.0", "hello");
     env.write("image.tar", release.images[0].docker_archive());
@@ -1267,27 +1267,39 @@ fn a_vote_from_a_later_commit_ends_with_the_checkout_that_is_right() {
     // With one stream, the snapshot has the order of a terminal.
     let line =
         format!("quorate attest {} --key github.key --result image.tar --ref v1.4.0 2>&1", release.reference);
-    let vote = || ProgramOutput::from_command(&mut env.example_command(&line)).exits(0);
-    vote().fits_screen().shows(snapbox::str![[r#"
+    let vote = || ProgramOutput::from_command(&mut env.example_command(&line));
+    vote().exits(2).fits_screen().shows(snapbox::str![[r#"
 --- stdout
-note: using policy quorate.toml, builder github, platform linux/amd64, commit 901740c65cac, ref refs/tags/v1.4.0, sequence 1763700000
-✓ attested server1.example/acme/app
-  linux/amd64  sha256:aaaaaaaaaaaa…
-  builder github, commit 901740c65cac of 0000-00-00 00:00 UTC
-  signed 0000-00-00T00:00:00Z, log entry 0
-warning: in the checkout, refs/tags/v1.4.0 names the commit 4558b4b0faa7, but the vote is for 901740c65cac. Run `git checkout v1.4.0`, and build and attest again
---- exit code 0
+error: in the checkout, refs/tags/v1.4.0 names the commit 4558b4b0faa7, but the vote is for 901740c65cac
+
+hint: run `git checkout v1.4.0`, and build and attest again. If you mean to vote for this commit, state it with `--commit`
+--- exit code 2
 
 "#]]);
 
+    assert_eq!(env.bed.log.size(), 0);
+
+    // A release bot states its commit, and a branch may have moved since the build.
+    let head = git("rev-parse HEAD");
+    git("branch moved v1.4.0");
+    let by_digest = format!("{}@{}", env.repository(), release.digest);
+    let vote_with = |image: &str, more: &[&str]| {
+        env.quorate(&[&["attest", image, "--key=garnix.key", "--result=image.tar"], more].concat())
+    };
+    vote_with(&by_digest, &["--ref=v1.4.0"]).exits(2).notes("refs/tags/v1.4.0 names the commit");
+    vote_with(&release.reference, &["--ref=v1.4.0", "--commit", &head]).exits(0);
+    vote_with(&by_digest, &["--ref=refs/heads/moved"])
+        .exits(0)
+        .notes("warning: in the checkout, refs/heads/moved");
+
     git("checkout -q v1.4.0");
-    vote().shows(snapbox::str![[r#"
+    vote().exits(0).shows(snapbox::str![[r#"
 --- stdout
 note: using policy quorate.toml, builder github, platform linux/amd64, commit 4558b4b0faa7, ref refs/tags/v1.4.0, sequence 1763700000
 ✓ attested server1.example/acme/app
   linux/amd64  sha256:aaaaaaaaaaaa…
   builder github, commit 4558b4b0faa7 of 0000-00-00 00:00 UTC
-  signed 0000-00-00T00:00:00Z, log entry 1
+  signed 0000-00-00T00:00:00Z, log entry 2
 --- exit code 0
 
 "#]]);

@@ -110,14 +110,35 @@ fn nothing_is_signed_if_the_folder_and_the_image_differ() {
 }
 
 #[test]
-fn a_policy_that_compares_nar_hashes_gives_a_warning_even_with_quiet() {
+fn a_policy_that_compares_the_nar_hashes_of_several_builders_stops_the_vote() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
     write_folder(&env, "digests", &[0, 1].map(|at| release.images[at].manifest_digest.as_str()));
+    let vote = |more: &[&str]| attest(&env, "github", &[&["--digests", "digests"], more].concat());
 
-    let run =
-        attest(&env, "github", &["--digests", "digests", "--quiet"]).exits(0).notes("agree = \"image\"");
-    assert!(run.stderr.starts_with("warning: ") && !run.stderr.contains("note: "), "{}", run.stderr);
+    vote(&[]).shows(snapbox::str![[r#"
+--- stderr
+error: nothing was signed: the policy compares the narHashes of its builders' results, and `--digests` only shows the image
+
+hint: add `agree = "image"` to `[[image]]`, or equal images count as a dissent (if the policy is already changed, push and fetch it)
+--- exit code 2
+
+"#]]);
+    assert_eq!(env.bed.log.size(), 0);
+
+    // A vote with a result, and a dissent, do not depend on `agree`.
+    env.write("amd64.tar", release.images[0].docker_archive());
+    attest(&env, "garnix", &["--result", "amd64.tar"]).exits(0);
+    write_folder(&env, "other", &[&env.push("other", "arm64", "other").manifest_digest]);
+    attest(&env, "basement", &["--digests", "other", "--record-dissent"]).exits(0);
+
+    let policy = env.policy_text(1);
+    let second_builder = policy.match_indices("[[builder]]").nth(1).unwrap().0;
+    env.write("alone.toml", &policy[..second_builder]);
+    vote(&["--policy", "alone.toml"]).exits(0);
+
+    env.add_rules("agree = \"image\"");
+    vote(&[]).exits(0);
 }
 
 #[test]

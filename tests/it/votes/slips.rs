@@ -192,7 +192,7 @@ fn write_result_forms(env: &TestEnv, built: &Image) -> [&'static str; 3] {
 #[test]
 fn a_result_with_the_label_of_another_commit_gets_no_dissent() {
     let env = TestEnv::start().with_rules("agree = \"image\"");
-    env.assemble_candidate("git-1", "hello");
+    put_index(&env, "git-1", &[("amd64", &build_image("amd64", "hello"))]);
     let [old, head] = commit_twice(&env);
     let run = |form, more: &[&str]| attest_in_checkout(&env, "git-1", &[&[form], more].concat());
 
@@ -244,22 +244,71 @@ fn a_revision_without_a_source_stops_a_dissent_if_the_checkout_has_that_commit()
 }
 
 #[test]
-fn a_revision_without_a_source_or_with_changes_stops_no_vote() {
+fn a_result_with_the_label_of_another_commit_gets_no_vote() {
     let env = TestEnv::start().with_rules("agree = \"image\"").with_one_platform();
     let [old, head] = commit_twice(&env);
-    let vote = |built: &Image| {
+    let push = |built: &Image| {
         put_index(&env, "labelled", &[("amd64", built)]);
-        let [.., digests] = write_result_forms(&env, built);
-        attest_in_checkout(&env, "labelled", &[digests])
+        write_result_forms(&env, built)
     };
+    let vote = |more: &[&str]| attest_in_checkout(&env, "labelled", more);
 
-    vote(&build_labelled("amd64", SOURCE, &old)).exits(2).notes("is labelled with the commit");
-    let dirty = format!("{head}-dirty");
-    for built in
-        [build_with_revision(&old), build_with_revision(&dirty), build_labelled("amd64", SOURCE, &dirty)]
-    {
-        vote(&built).exits(0);
+    for built in [build_labelled("amd64", SOURCE, &old), build_with_revision(&old)] {
+        let logged = env.bed.log.size();
+        let forms = push(&built);
+        for form in forms {
+            vote(&[form]).exits(2).notes("is labelled with the commit").notes("`--commit`");
+        }
+        assert_eq!(env.bed.log.size(), logged);
+        vote(&[forms[0], "--commit", &head]).exits(0);
     }
+
+    // `COMMIT` is not in the checkout, like the commit of a base image.
+    for built in [
+        build_with_revision(&head),
+        build_with_revision(COMMIT),
+        build_with_revision(&format!("{old}-dirty")),
+        build_labelled("amd64", SOURCE, &format!("{head}-dirty")),
+        build_labelled("amd64", "https://github.com/vendor/base", &old),
+    ] {
+        for form in push(&built) {
+            vote(&[form]).exits(0);
+        }
+    }
+}
+
+#[test]
+fn a_label_that_both_images_have_stops_no_dissent() {
+    let env = TestEnv::start().with_rules("agree = \"image\"").with_one_platform();
+    let [old, head] = commit_twice(&env);
+
+    for (number, revision) in [old, format!("{head}-dirty")].iter().enumerate() {
+        let tag = format!("forged-{number}");
+        let labels = json!({"org.opencontainers.image.revision": revision, "forged": "yes"});
+        put_index(&env, &tag, &[("amd64", &build_with_labels("amd64", labels))]);
+
+        for form in write_result_forms(&env, &build_with_revision(revision)) {
+            attest_in_checkout(&env, &tag, &[form]).exits(1).notes("--record-dissent");
+            attest_in_checkout(&env, &tag, &[form, "--record-dissent"]).exits(0);
+        }
+        assert_blocked(&env, &tag, "linux/amd64");
+    }
+}
+
+#[test]
+fn no_label_stops_a_dissent_if_the_pushed_labels_cannot_be_read() {
+    let env = TestEnv::start().with_one_platform();
+    let [old, _] = commit_twice(&env);
+    let pushed = build_image("amd64", "hello");
+    put_index(&env, "git-1", &[("amd64", &pushed)]);
+    env.write("built.tar", build_with_revision(&old).docker_archive());
+
+    env.bed.registry.add_fault(Fault::status(403).path(&pushed.config_digest));
+    attest_in_checkout(&env, "git-1", &["--result=built.tar", "--record-dissent"])
+        .exits(0)
+        .notes("cannot be checked for a mistake");
+    env.bed.registry.clear_faults();
+    assert_blocked(&env, "git-1", "linux/amd64");
 }
 
 #[test]
