@@ -42,6 +42,7 @@ mod scheduled_job;
 mod selected_commit;
 mod service;
 mod session;
+mod signer_setup;
 mod signing;
 mod status;
 pub(crate) mod timeouts;

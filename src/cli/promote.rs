@@ -206,7 +206,9 @@ impl PromoteArgs {
         let trust_args = &self.approval.rules.trust;
         let trusts = trust_args.load_policy_trusts(&policy, &registry, session).await?;
 
-        self.records.renew_services(services, trust_args, &self.signing, &registry, session).await?;
+        self.records
+            .renew_services(services, &self.approval.rules, &policy, &self.signing, &registry, session)
+            .await?;
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
         *log_keys = self.records.load_log_keys(log_keys.take(), &policy, destination, session)?;
 

@@ -114,7 +114,7 @@ impl CliCommand for PublishArgs {
         let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
 
         let services =
-            self.records.load_services(&self.rules.trust, &self.signing, &registry, session).await?;
+            self.records.load_services(&self.rules, &policy, &self.signing, &registry, session).await?;
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
         let log_keys = self.records.load_log_keys(None, &policy, &self.to, session)?;
 

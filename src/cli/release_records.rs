@@ -9,12 +9,13 @@ use quorate_clients::sigstore::signing_config::SigningServices;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::attestation::{SigstoreTrust, VerifierId};
-use quorate_verify::policy::{Policy, TransparencyLevel};
+use quorate_verify::policy::Policy;
 
 use super::anchor::{check_log_keys, load_log_keys};
+use super::policy_args::PolicySourceArgs;
 use super::session::CommandSession;
+use super::signer_setup::SignerSetup;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
-use super::trust::TrustArgs;
 use super::value_parsers::{SeparatedList, flatten_lists, parse_key_sources};
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::{RecordSigner, check_signer_is_not_builder};
@@ -62,13 +63,14 @@ impl ReleaseRecordArgs {
     /// `None` without `--record`.
     pub(super) async fn load_services(
         &self,
-        trust: &TrustArgs,
+        rules: &PolicySourceArgs,
+        policy: &Policy,
         signing: &SigningArgs,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<Option<RecordServices>, Error> {
         let mut services = None;
-        self.renew_services(&mut services, trust, signing, registry, session).await?;
+        self.renew_services(&mut services, rules, policy, signing, registry, session).await?;
         Ok(services)
     }
 
@@ -76,7 +78,8 @@ impl ReleaseRecordArgs {
     pub(super) async fn renew_services(
         &self,
         services: &mut Option<RecordServices>,
-        trust: &TrustArgs,
+        rules: &PolicySourceArgs,
+        policy: &Policy,
         signing: &SigningArgs,
         registry: &Registry,
         session: &CommandSession,
@@ -85,8 +88,16 @@ impl ReleaseRecordArgs {
             return Ok(());
         }
 
-        let (trust, addresses) =
-            trust.load_trust_and_services(signing, TransparencyLevel::default(), registry, session).await?;
+        let setup = SignerSetup {
+            signing,
+            trust: &rules.trust,
+            policy: Some(policy),
+            policy_path: rules.policy_path(),
+            only_public_source: false,
+        };
+        let (trust, addresses) = setup
+            .load_services(|policy| policy.find_signing_rule(None), self.key.is_none(), registry, session)
+            .await?;
         let token_warning = signing.token_exposure_warning(self.key.as_ref(), &addresses);
         let method = if let Some(earlier) = services.take() {
             earlier.method

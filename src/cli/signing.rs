@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use quorate_clients::http::plain_http::COMPLETE_URL_HINT;
 pub(super) use quorate_clients::http::plain_http::require_secure_url;
+use quorate_clients::http::service::ServiceClient;
 use quorate_clients::sigstore::fulcio::KeylessSigner;
 use quorate_clients::sigstore::log::{RekorLog, RekorVersion};
 use quorate_clients::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityTokenSource};
@@ -14,7 +15,7 @@ use quorate_clients::sigstore::signing_config::SigningServices;
 use quorate_clients::sigstore::trust::BuiltInInstance;
 use quorate_system::clock;
 use quorate_terminal::Printer;
-use quorate_types::error::Error;
+use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::policy::TransparencyLevel;
 use sigstore_crypto::KeyAlgorithm;
 use url::Url;
@@ -31,10 +32,10 @@ pub(super) const DEFAULT_PASSPHRASE_VARIABLE: &str = "QUORATE_KEY_PASSPHRASE";
 #[derive(Args)]
 #[command(next_help_heading = SIGNING_HEADING)]
 pub(super) struct SigningArgs {
-    /// What confirms a signature [default: rekor]
+    /// What confirms a signature [default: the level of the policy, or else rekor]
     ///
     /// `rekor` adds the signature to a transparency log, and `timestamp` only gets a verified time. `none` needs a key, and
-    /// contacts no service. The policy must accept the level.
+    /// contacts no service. The policy must accept the level. If options name a log, the default is `rekor`.
     #[arg(long, value_name = "LEVEL", value_parser = transparency_parser(), env = "QUORATE_TRANSPARENCY")]
     pub(super) transparency: Option<TransparencyLevel>,
     /// Without a key: identity token, as a file or `env:NAME` [default: token of the CI job]
@@ -74,6 +75,11 @@ impl SigningArgs {
     /// Whether the options decide how public a signature is. Otherwise, the policy does.
     pub(super) fn names_level_or_services(&self) -> bool {
         self.transparency.is_some() || self.has_explicit_services()
+    }
+
+    /// The level of a signature under a policy that has `required`. `None` if the named services decide.
+    pub(super) fn choose_level(&self, required: TransparencyLevel) -> Option<TransparencyLevel> {
+        if self.names_level_or_services() { self.transparency } else { Some(required) }
     }
 
     /// The key of `--key`, which `key_variable` also sets. `None` if the identity of a job signs.
@@ -124,19 +130,31 @@ impl SigningArgs {
                 .hint("add `--key FILE`; `quorate key generate FILE` creates one"));
         }
 
-        let token = &self.identity_token;
-        if token.as_ref().is_some_and(KeySource::is_inline_token) {
-            // The message must not contain the token.
-            return Err(Error::invalid_request("`--identity-token` contains the token")
-                .hint("other users can read arguments: use a file or `env:NAME`"));
-        }
-
+        let tokens = self.to_token_source()?;
         let fulcio = services.fulcio.clone().ok_or_else(|| {
             Error::invalid_request("there is no key and no certificate authority to sign with")
                 .hint("add `--key FILE`, or `--fulcio-url URL` to sign without a key")
         })?;
-        let tokens = token.clone().map_or(IdentityTokenSource::Job, IdentityTokenSource::Given);
         Ok(SigningMethod::Keyless(KeylessSigner::new(fulcio, tokens).with_audience(&self.token_audience)))
+    }
+
+    fn to_token_source(&self) -> Result<IdentityTokenSource, Error> {
+        if self.identity_token.as_ref().is_some_and(KeySource::is_inline_token) {
+            // The message must not contain the token.
+            return Err(Error::invalid_request("`--identity-token` contains the token")
+                .hint("other users can read arguments: use a file or `env:NAME`"));
+        }
+        Ok(self.identity_token.clone().map_or(IdentityTokenSource::Job, IdentityTokenSource::Given))
+    }
+
+    /// Whether the identity token states that its repository is not public.
+    pub(super) async fn has_private_repository(&self, service: &ServiceClient) -> Result<bool, Error> {
+        match self.to_token_source()?.obtain_token(service, &self.token_audience).await {
+            Ok(token) => Ok(token.is_of_private_repository()),
+            // A job without a token cannot sign, and a dry run needs none.
+            Err(error) if self.identity_token.is_none() && error.kind() == ErrorKind::Request => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     /// The warning about an identity token that a private Fulcio could misuse.

@@ -110,7 +110,7 @@ impl TrustArgs {
         }
     }
 
-    /// These options for signing a vote: the builder's trust may accept only Rekor v2.
+    /// These options for signing: the signer's trust may accept only Rekor v2.
     pub(super) fn for_signing_under(&self, rule: Option<&TrustRule>) -> Self {
         Self { only_v2: rule.is_some_and(|rule| rule.only_v2), ..self.clone() }
     }
@@ -240,7 +240,8 @@ impl TrustArgs {
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<(SigstoreTrust, SigningServices), Error> {
-        if signing.transparency == Some(TransparencyLevel::None) {
+        let chosen = signing.choose_level(required);
+        if chosen == Some(TransparencyLevel::None) {
             return Ok((
                 self.load_trust(TransparencyLevel::None, registry, session).await?,
                 SigningServices::NONE,
@@ -270,9 +271,9 @@ impl TrustArgs {
             session.printer,
         )?;
 
-        // A known log is used even if this policy needs none: the policy of a cluster may need it.
+        // A log that the options name is used even if this policy needs none.
         let default_level = if services.logs.is_empty() { required } else { TransparencyLevel::Rekor };
-        let level = signing.transparency.unwrap_or(default_level);
+        let level = chosen.unwrap_or(default_level);
         let trust = files.to_trust(to_requirement(level), &LogOperators::default(), session)?;
         Ok((trust.for_signing(), services.select_for(level)?))
     }

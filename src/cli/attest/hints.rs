@@ -179,15 +179,11 @@ impl AttestArgs {
 
         if !self.signing.names_level_or_services() {
             let trust = policy.zip(builder).and_then(|(policy, builder)| policy.trusts().get(&builder.trust));
-            let level = match trust.map(TransparencyLevel::required_by).filter(|level| !level.has_log()) {
-                // The request also works without it, so it is no reason for a new command.
-                Some(level) => Some(level).filter(|_| !options.is_empty()),
-                // A trusted root in a file names no services.
-                None => self.trust.has_root_file().then_some(TransparencyLevel::None),
-            };
-            options.extend(
-                level.into_iter().flat_map(|level| ["--transparency", level.as_str()].map(str::to_owned)),
-            );
+            let needs_log = trust.is_none_or(|rule| TransparencyLevel::required_by(rule).has_log());
+            // A trusted root in a file names no services.
+            if needs_log && self.trust.has_root_file() {
+                add("--transparency", TransparencyLevel::None.as_str().to_owned());
+            }
         }
 
         if options.is_empty() {

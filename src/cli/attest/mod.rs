@@ -25,8 +25,9 @@ use super::help::HelpPage;
 use super::option_files::{format_path, read_option_file, read_public_key};
 use super::outdated_policy::warn_of_outdated_policy;
 use super::policy_args::read_local_policy;
-use super::policy_ref::PolicyRefArg;
+use super::policy_ref::{DEFAULT_POLICY, PolicyRefArg};
 use super::session::CommandSession;
+use super::signer_setup::SignerSetup;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::trust::TrustArgs;
@@ -76,7 +77,7 @@ pub(super) struct AttestArgs {
     /// Vote again, for a policy that accepts only recent votes
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_AGAIN")]
     again: bool,
-    /// Stop if a public log would get the name of a private repository, unless `--transparency` names a log
+    /// Stop if a public log would get the name of a private repository, even if `--transparency` names a log
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_ONLY_PUBLIC_SOURCE")]
     only_public_source: bool,
     /// Download every compressed layer, also if this machine has compressed or checked it before
@@ -102,7 +103,7 @@ pub(super) struct AttestArgs {
     public_key: Option<PathBuf>,
     /// Policy file [default: quorate.toml]
     ///
-    /// It is optional. `attest` warns if it does not count the vote. With `--votes`, a builder of the policy must have signed it.
+    /// It is optional. It sets the default of `--transparency`, and `attest` warns if it does not count the vote. With `--votes`, a builder of the policy must have signed it.
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -236,16 +237,19 @@ impl AttestArgs {
 
         let key = self.key.as_ref();
         let options = VoteSignerOptions {
-            signing: &self.signing,
-            trust: &self.trust,
+            setup: SignerSetup {
+                signing: &self.signing,
+                trust: &self.trust,
+                policy,
+                policy_path: self.policy.as_deref().unwrap_or(Path::new(DEFAULT_POLICY)),
+                only_public_source: self.only_public_source,
+            },
             key,
             passphrase_variable: &self.key_passphrase_env,
             builder: self.build.builder.as_deref(),
-            policy,
         };
         let signer = options.load_signer(registry, session).await?;
         let service = ServiceClient::with_client(registry.http());
-        signer.check_publication(self.only_public_source, &service, session).await?;
         let policy_trusts = match policy.filter(|_| signer.has_weaker_trust && !self.record_dissent) {
             Some(policy) => Box::pin(self.load_stored_trusts(policy, registry, session)).await,
             None => None,
@@ -307,16 +311,32 @@ impl AttestArgs {
         self.policy.is_some() || self.policy_ref.is_given()
     }
 
-    /// A builder can vote without a policy, so an unreadable file only gets a warning. But `--policy-ref` must work: it is
-    /// given for a waiver or a new key, and a signature cannot be taken back.
+    /// `--policy-ref` must work: it is given for a waiver or a new key, and a signature cannot be taken back.
     async fn read_optional_policy(&self, session: &CommandSession) -> Result<Option<Policy>, Error> {
         if self.policy_ref.is_given() {
             return self.policy_ref.read_named_policy(self.policy.as_deref(), session).await;
         }
 
         let Some(path) = self.policy.clone().or_else(find_default_policy) else { return Ok(None) };
-        let warn = |error: Error| session.warn(&format!("the vote is not checked with a policy: {error}"));
-        Ok(session.read_policy(&path).map_err(warn).ok())
+        session.read_policy(&path).map(Some).or_else(|error| self.continue_without_policy(error, session))
+    }
+
+    /// A builder can vote without its policy. But that policy may keep votes out of the public log, so the options must then
+    /// decide where the vote goes.
+    fn continue_without_policy(
+        &self,
+        error: Error,
+        session: &CommandSession,
+    ) -> Result<Option<Policy>, Error> {
+        if !self.signing.names_level_or_services() {
+            return Err(error.add_hint(
+                "the policy decides whether the vote goes into Sigstore's public log. To vote without it, add `--builder NAME` \
+                 and `--transparency LEVEL`",
+            ));
+        }
+
+        session.warn(&format!("the vote is not checked with a policy: {error}"));
+        Ok(None)
     }
 
     async fn restore_from_pack(

@@ -44,8 +44,10 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::option_files::{format_path, read_option_file};
 use super::policy_args::PolicyFileArgs;
+use super::policy_ref::DEFAULT_POLICY;
 use super::service::ServiceArgs;
 use super::session::CommandSession;
+use super::signer_setup::SignerSetup;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::typed_command::is_switched_on;
@@ -504,12 +506,16 @@ impl RebuildArgs {
         session: &CommandSession,
     ) -> Result<VoteSigner, Error> {
         let options = VoteSignerOptions {
-            signing: &self.signing,
-            trust: &self.rules.trust,
+            setup: SignerSetup {
+                signing: &self.signing,
+                trust: &self.rules.trust,
+                policy,
+                policy_path: self.rules.policy.as_deref().unwrap_or(Path::new(DEFAULT_POLICY)),
+                only_public_source: false,
+            },
             key: self.key.as_ref(),
             passphrase_variable: &self.key_passphrase_env,
             builder: self.builder.as_deref(),
-            policy,
         };
         let signer = options.load_signer(registry, session).await?;
 
@@ -533,8 +539,6 @@ impl RebuildArgs {
 
         let service = ServiceClient::with_client(registry.http());
         let signer = self.load_signer(policy, &registry, session).await?;
-        let only_public_source = false;
-        signer.check_publication(only_public_source, &service, session).await?;
         let signing = signer.to_signing_context(&service);
 
         if let Some(policy) = policy

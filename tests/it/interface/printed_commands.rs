@@ -222,7 +222,7 @@ fn a_trusted_root_without_services_leads_to_votes_without_a_log() {
     user.run(&format!("echo '{}' >> quorate.toml", lines.join("\n"))).exits(0);
 
     let votes = user.read_printed_commands("quorate attest APP:git-v1.4.2 --key ../home.key", "`--result`");
-    assert!(votes.contains("--transparency none"), "{votes}");
+    assert!(!votes.contains("--transparency"), "{votes}");
     user.run(&format!("{votes}\nquorate promote APP:git-v1.4.2")).exits(0);
     user.assert_released();
 }

@@ -505,10 +505,7 @@ fn no_login_in_a_url_is_signed() {
     let signed = serde_json::from_slice::<Value>(&payload).unwrap()["predicate"].take();
 
     assert_eq!(signed["sourceUri"], "https://git.example/acme/app.git");
-    assert_eq!(
-        signed["substituters"],
-        json!(["https://cache.nixos.org", "https://cache.example/?priority=30"])
-    );
+    assert_eq!(signed["substituters"], json!(["https://cache.nixos.org", "https://cache.example/"]));
     assert_eq!(signed["invocation"], "https://ci.example/run/7");
     assert_eq!(signed["ref"], "https://git.example/acme/app.git");
 
@@ -522,11 +519,7 @@ fn a_query_in_a_signed_url_gets_one_warning() {
     let release = env.assemble_candidate("git-1", "hello");
     let result = ["--nar-hash", NAR_HASH, "--config-digest", &release.images[0].config_digest];
 
-    for (option, field) in [
-        ("--source-uri", "the source"),
-        ("--substituters", "a binary cache"),
-        ("--invocation", "`--invocation`"),
-    ] {
+    for (option, field) in [("--source-uri", "the source"), ("--invocation", "`--invocation`")] {
         for (url, warnings) in [("https://a.example/app", 0), ("https://a.example/app?token=hunter2", 1)] {
             let voted = env.attest_platforms(&release, "github", &[option, url, "--again"]).exits(0);
             let printed = run_predicate(&env, AMD64.1, &[&[option, url][..], &result].concat()).exits(0);

@@ -1,7 +1,8 @@
-//! `--transparency`: votes without a log, and the warnings before a vote becomes public.
+//! `--transparency`: votes without a log, and the refusals before a signature becomes public.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use quorate_bed::Tuf;
 use quorate_support::{COMMIT, ProgramOutput, Release, TestEnv, run_git};
 use quorate_verify::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
 use serde_json::{Value, json};
@@ -55,7 +56,7 @@ fn a_release_with_keys_needs_no_service_and_no_trusted_root() {
 }
 
 #[test]
-fn only_the_option_or_a_missing_log_keeps_a_vote_out_of_the_log() {
+fn options_that_name_a_level_or_services_go_before_the_policy() {
     for (level, option, unset, uses_log, uses_tsa) in [
         ("none", "", &[][..], true, true),
         ("none", "--transparency none", &[], false, false),
@@ -85,32 +86,187 @@ fn a_vote_without_a_log_does_not_count_if_the_policy_needs_one() {
     env.quorate(&["verify", &release.reference]).exits(0);
 }
 
+/// Publishes the local services in a TUF repository, as the public Sigstore does. Returns the options that select it.
+fn publish_services(env: &TestEnv) -> (Tuf, String) {
+    let list = |url: String, version: u32| json!([{"url": url, "majorApiVersion": version, "validFor": {"start": "2020-01-01T00:00:00Z"}, "operator": "bed"}]);
+    let tuf = Tuf::start(&env.bed.trusted_root());
+    tuf.publish_signing_config(&json!({
+        "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
+        "rekorTlogUrls": list(env.bed.log.url(), 2),
+        "rekorTlogConfig": {"selector": "ANY"},
+        "tsaUrls": list(env.bed.tsa.url(), 1),
+        "tsaConfig": {"selector": "ANY"},
+    }));
+
+    env.write("tuf-root.json", tuf.first_root());
+    let options = format!("--tuf-url {} --tuf-root tuf-root.json", tuf.url());
+    (tuf, options)
+}
+
+#[test]
+fn votes_and_records_have_the_level_of_the_policy() {
+    for (level, option, uses_log, uses_tsa) in [
+        ("none", "", false, false),
+        ("timestamp", "", false, true),
+        ("rekor", "", true, true),
+        ("none", "--transparency rekor", true, true),
+    ] {
+        let (env, Release { reference, .. }) = start_with_level(level);
+        let (_tuf, instance) = publish_services(&env);
+        env.quorate(&["key", "generate", "gate.key"]).exits(0);
+        let count_requests = || (env.bed.log.requests().len(), env.bed.tsa.requests().len());
+
+        for line in [
+            format_attest(&reference, "--key github.key"),
+            format!("promote {reference} --record --key gate.key"),
+        ] {
+            let before = count_requests();
+            run_without(&env, ALL_SERVICES, &format!("{line} {instance} {option}")).exits(0);
+            let after = count_requests();
+            assert_eq!(
+                (after.0 > before.0, after.1 > before.1),
+                (uses_log, uses_tsa),
+                "{level} {option} {line}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_policy_without_services_needs_a_key() {
+    let (env, Release { reference, .. }) = start_with_level("none");
+    run_without(&env, ALL_SERVICES, &format_attest(&reference, "--key github.key")).exits(0);
+
+    for line in [format_attest(&reference, ""), format!("promote {reference} --record")] {
+        run_without(&env, ALL_SERVICES, &line)
+            .exits(2)
+            .fails_with("`transparency = \"none\"`, which needs a key");
+    }
+}
+
+#[test]
+fn an_unreadable_policy_stops_a_vote_unless_options_decide_where_it_goes() {
+    let (env, Release { reference, .. }) = start_with_level("none");
+    let (_tuf, instance) = publish_services(&env);
+    env.edit_policy("\"none\"", "\"non\"");
+    let attest = |unset, options: &str| {
+        run_without(&env, unset, &format_attest(&reference, &format!("--key github.key {options}")))
+    };
+
+    for options in ["", "--policy absent.toml", &instance] {
+        attest(ALL_SERVICES, options).exits(2).notes("the policy decides whether the vote goes into");
+    }
+    attest(ALL_SERVICES, "--transparency none").exits(0).notes("not checked with a policy");
+    assert_eq!(env.bed.log.size(), 0);
+
+    attest(&[], "").exits(0).notes("not checked with a policy");
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
+    attest(&[ALL_SERVICES, &["QUORATE_POLICY"]].concat(), &instance).exits(0);
+}
+
+#[test]
+fn a_private_root_keeps_signatures_out_of_the_public_log() {
+    let (env, Release { reference, .. }) = start_with_level("rekor");
+    let (tuf, instance) = publish_services(&env);
+    env.quorate(&["key", "generate", "gate.key"]).exits(0);
+    let set_trust =
+        |lines: &str| env.write_policy(format!("{}[trust.default]\n{lines}\n", env.policy_text(1)));
+    let attest = format_attest(&reference, "--key github.key");
+    let refusal = "the policy trusts another Sigstore than the public one";
+
+    for root in ["trusted_root = 'root.json'", &format!("tuf = '{}'\ntuf_root = 'tuf-root.json'", tuf.url())]
+    {
+        set_trust(root);
+        for line in [
+            &attest,
+            &format!("promote {reference} --record --key gate.key"),
+            "rebuild --key github.key --state state",
+        ] {
+            run_without(&env, ALL_SERVICES, line).exits(2).fails_with(refusal);
+        }
+    }
+    assert_eq!(env.bed.log.size(), 0);
+
+    run_without(&env, ALL_SERVICES, &format!("{attest} {instance}")).exits(0);
+    run_without(&env, &[], &format!("{attest} --again")).exits(0);
+    set_trust("trusted_root = 'root.json'\ntransparency = 'none'");
+    run_without(&env, ALL_SERVICES, &attest).exits(0);
+
+    // A copy of the public root is not private. The image does not exist, so the run ends before it signs.
+    let mut public = env.bed.trusted_root();
+    public["tlogs"][0]["baseUrl"] = "https://log2025-1.rekor.sigstore.dev".into();
+    env.write("public.json", public.to_string());
+    set_trust("trusted_root = 'public.json'");
+    let absent = format_attest(&env.reference("absent"), "--key github.key --offline");
+    run_without(&env, ALL_SERVICES, &absent).exits(2).notes("error: there is no image");
+}
+
+#[test]
+fn a_policy_on_the_disk_without_a_log_stops_the_log_of_a_committed_policy() {
+    let (env, Release { reference, .. }) = start_with_level("rekor");
+    let (_tuf, instance) = publish_services(&env);
+    run_git(env.folder(), &["init", "--quiet", "--initial-branch=main"]);
+    run_git(env.folder(), &["add", "quorate.toml", "*.pub", "tuf-root.json"]);
+    run_git(env.folder(), &["commit", "--quiet", "--message=policy"]);
+    let attest = |options: &str| {
+        let options = format!("--key github.key --policy-ref main --again {instance} {options}");
+        run_without(&env, ALL_SERVICES, &format_attest(&reference, &options))
+    };
+
+    env.edit_policy("\"rekor\"", "\"timestamp\"");
+    attest("")
+        .exits(2)
+        .notes("`quorate.toml` in this folder needs no log")
+        .notes("`--transparency timestamp`");
+    attest("--transparency timestamp").exits(0);
+    assert_eq!(env.bed.log.size(), 0);
+
+    attest("--transparency rekor").exits(0);
+    env.edit_policy("\"timestamp\"", "\"rekor\"");
+    attest("").exits(0);
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
+    attest("").exits(0);
+    assert_eq!(env.bed.log.size(), 6);
+}
+
 /// The image does not exist, so each run ends before it contacts a signing service.
 #[test]
-fn a_publication_is_announced_unless_the_user_chose_it() {
-    let (env, _) = start_with_level("timestamp");
-    let attest = |options: &str| {
-        let line = format_attest(&env.reference("absent"), &format!("--offline {options}"));
-        run_without(&env, ALL_SERVICES, &line).exits(2).stderr
-    };
-    assert!(attest("--key github.key").contains("public log, although the policy needs no log"));
-    assert!(!attest("--key github.key --transparency rekor").contains("public log"));
-
-    for (claim, visibility, options, warns, stops) in [
-        ("repository_visibility", "private", "", true, false),
-        ("repository_visibility", "private", "--only-public-source", true, true),
-        ("project_visibility", "internal", "--only-public-source", true, true),
-        ("repository_visibility", "private", "--only-public-source --transparency timestamp", true, true),
-        ("repository_visibility", "private", "--only-public-source --transparency rekor", false, false),
-        ("repository_visibility", "public", "--only-public-source", false, false),
-    ] {
+fn a_private_repository_only_signs_in_public_if_options_choose_that() {
+    let (env, _) = start_with_level("rekor");
+    let write_token = |claim: &str, visibility: &str| {
         let claims = json!({"iss": "ci", "sub": "job", "aud": "sigstore", "exp": 9_000_000_000_u64, claim: visibility});
         env.write("token", format!("e30.{}.e30", URL_SAFE_NO_PAD.encode(claims.to_string())));
+    };
+    let attest = |options: &str| format_attest(&env.reference("absent"), options);
+    let refusal = "nothing was signed: this repository is private";
 
-        let messages = attest(&format!("--identity-token token {options}"));
-        let found =
-            (messages.contains("this repository is private"), messages.contains("nothing was signed"));
-        assert_eq!(found, (warns, stops), "{visibility} {options}: {messages}");
+    // Without `--offline`, a request for the trusted root would fail the test.
+    for (claim, visibility, line) in [
+        ("repository_visibility", "private", attest("")),
+        ("project_visibility", "internal", attest("")),
+        ("repository_visibility", "private", attest("--transparency timestamp")),
+        ("repository_visibility", "private", attest("--transparency rekor --only-public-source")),
+        ("repository_visibility", "private", "rebuild --builder github --state state".to_owned()),
+        (
+            "repository_visibility",
+            "private",
+            format!("promote {} --record --offline", env.reference("absent")),
+        ),
+    ] {
+        write_token(claim, visibility);
+        run_without(&env, ALL_SERVICES, &format!("{line} --identity-token token")).exits(2).notes(refusal);
+    }
+
+    let own_fulcio = format!("--identity-token token --fulcio-url {}", env.bed.log.url());
+    for (visibility, unset, options) in [
+        ("private", ALL_SERVICES, "--identity-token token --transparency rekor"),
+        ("private", ALL_SERVICES, "--key github.key"),
+        ("private", &[][..], &own_fulcio),
+        ("public", ALL_SERVICES, "--identity-token token --only-public-source"),
+    ] {
+        write_token("repository_visibility", visibility);
+        let run = run_without(&env, unset, &attest(&format!("--offline {options}"))).exits(2);
+        assert!(!run.notes("error: there is no image").stderr.contains("is private"), "{options}");
     }
 }
 

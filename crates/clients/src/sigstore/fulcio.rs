@@ -63,11 +63,6 @@ impl KeylessSigner {
         Self { audience: audience.to_owned(), ..self }
     }
 
-    /// Whether the identity token names a repository that is not public. Fulcio is not contacted.
-    pub async fn has_private_repository(&self, service: &ServiceClient) -> Result<bool, Error> {
-        Ok(self.token_source.obtain_token(service, &self.audience).await?.is_of_private_repository())
-    }
-
     /// Returns a certified key, which the signatures of a run share. Requests a new certificate if the
     /// current one is `spent` or expires within a minute.
     ///

@@ -108,7 +108,8 @@ impl IdentityTokenSource {
 }
 
 impl IdentityToken {
-    pub(super) fn is_of_private_repository(&self) -> bool {
+    /// Whether the token states that its repository is not public.
+    pub fn is_of_private_repository(&self) -> bool {
         self.claims.repository_visibility.as_deref().is_some_and(|visibility| visibility != "public")
     }
 

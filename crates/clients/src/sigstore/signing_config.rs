@@ -110,10 +110,11 @@ impl SigningServices {
         Ok(Self { fulcio, logs, tsas: tsas.into_iter().map(|(url, _)| url).collect() })
     }
 
-    /// Whether one of the logs belongs to the Sigstore project, which publishes all entries.
-    pub fn has_public_log(&self) -> bool {
+    /// Whether a log or the Fulcio belongs to the Sigstore project. It publishes all entries and all certificates.
+    pub fn is_public(&self) -> bool {
         let mut hosts = self.logs.iter().filter_map(|log| log.url.host_str());
         hosts.any(|host| host.ends_with(".sigstore.dev") || host.ends_with(".sigstage.dev"))
+            || self.fulcio.as_ref().is_some_and(BuiltInInstance::is_built_in_fulcio)
     }
 
     /// The services that a signature of this level uses.

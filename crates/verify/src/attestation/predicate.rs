@@ -96,7 +96,8 @@ pub struct BuildRemarks {
 const VOTE_EXTENSION: &str = "quorate.dev/vote";
 
 impl BuildPredicate {
-    /// The predicate for a new statement: no URL has a login. Statements that are already signed stay as they are.
+    /// The predicate for a new statement: no URL has a login, and no URL of a cache has a query. Statements that are already
+    /// signed stay as they are.
     #[must_use]
     pub fn without_logins(&self) -> Self {
         let mut build = self.clone();
@@ -105,20 +106,20 @@ impl BuildPredicate {
         for url in urls.chain(substituters.iter_mut().flatten()) {
             *url = remove_url_logins(url);
         }
+        // The query of a cache has settings of Nix, and can have a token.
+        for url in substituters.iter_mut().flatten() {
+            url.truncate(url.find('?').unwrap_or(url.len()));
+        }
         build
     }
 
     /// A warning for each field in which a URL has a query.
     pub fn list_query_warnings(&self) -> Vec<String> {
-        let BuildRemarks { substituters, invocation, .. } = &self.remarks;
         let fields = [
-            ("the URL of the source", self.source_uri.as_slice()),
-            ("the URL of `--invocation`", invocation.as_slice()),
-            ("the URL of a binary cache", substituters.as_deref().unwrap_or_default()),
+            ("the URL of the source", &self.source_uri),
+            ("the URL of `--invocation`", &self.remarks.invocation),
         ];
-        let find =
-            |(field, urls): (&str, &[String])| urls.iter().find_map(|url| warn_about_query(field, url));
-        fields.into_iter().filter_map(find).collect()
+        fields.into_iter().filter_map(|(field, url)| warn_about_query(field, url.as_ref()?)).collect()
     }
 
     /// The predicate as JSON.

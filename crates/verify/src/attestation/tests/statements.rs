@@ -23,12 +23,11 @@ fn a_dissent_disputes_an_image_of_its_own_repository() {
 /// Invariant 43.
 #[test]
 fn each_signed_url_with_a_query_gets_a_warning() {
-    let fields = ["the source", "`--invocation`", "a binary cache", "`--verifier-id`"];
+    let fields = ["the source", "`--invocation`", "`--verifier-id`"];
     for (url, warned) in [("https://acme.example/?token=1", &fields[..]), ("https://acme.example/", &[])] {
         let mut build = statement(b"image").build;
         build.source_uri = Some(url.to_owned());
         build.remarks.invocation = Some(url.to_owned());
-        build.remarks.substituters = Some(vec!["https://cache.example".to_owned(), url.to_owned()]);
 
         let mut warnings = build.list_query_warnings();
         warnings.extend(url.parse::<VerifierId>().unwrap().find_query_warning());

@@ -83,6 +83,14 @@ impl Policy {
         find_strictest_agreement(&self.rules_for_repository(repository))
     }
 
+    /// The rule under which a builder signs. Any other signer, such as the signer of a record, has the default rule. If no
+    /// builder has that rule, the least public one applies.
+    pub fn find_signing_rule(&self, builder: Option<&Builder>) -> Option<&TrustRule> {
+        let name = builder.map_or(NamedTrusts::DEFAULT, |builder| &builder.trust);
+        let publicity = |rule: &&TrustRule| (TransparencyLevel::required_by(rule), !rule.has_private_root());
+        self.trusts().get(name).or_else(|| self.trusts().values().min_by_key(publicity))
+    }
+
     /// What the votes for one target must have in common. Each variant of a repository has its own rule.
     pub fn agreement_for_target(&self, repository: &Repository, target: Option<&str>) -> AgreementLevel {
         let mut rules = self.rules_for_repository(repository);

@@ -31,6 +31,21 @@ impl TrustRule {
         Ok(if self.only_v2 { trust.require_rekor_v2() } else { trust })
     }
 
+    /// Whether the rule names another trusted root than that of Sigstore's public instance. A file or a TUF repository can be
+    /// a copy of the public one.
+    pub fn has_private_root(&self) -> bool {
+        match &self.source {
+            TrustedRootSource::Given | TrustedRootSource::PublicGood => false,
+            TrustedRootSource::Staging => true,
+            TrustedRootSource::Json(root) => {
+                !self.to_trust(root).is_ok_and(|trust| trust.has_log_below("sigstore.dev"))
+            }
+            TrustedRootSource::Tuf { url, .. } => {
+                url.trim_end_matches('/') != "https://tuf-repo-cdn.sigstore.dev"
+            }
+        }
+    }
+
     /// Why a trust that a caller has created does not do for this rule, if it does not.
     pub fn find_weakness(&self, trust: Option<&SigstoreTrust>) -> Option<&'static str> {
         let Some(trust) = trust else { return Some("was not loaded") };
