@@ -244,7 +244,8 @@ impl SigningContext<'_> {
         envelope: &DsseEnvelope,
         earlier_entries: &[TransparencyLogEntry],
     ) -> Result<Option<TransparencyLogEntry>, Error> {
-        let index = match log::submit_envelope(self.client, log, verifier, envelope).await? {
+        let find_log_id = |checkpoint: &sigstore_types::Checkpoint| self.trust.find_log_id(checkpoint);
+        let index = match log::submit_envelope(self.client, log, verifier, envelope, find_log_id).await? {
             LogSubmission::Entry(entry) => return Ok(Some(*entry)),
             LogSubmission::AlreadyLogged(None) => return Ok(None),
             LogSubmission::AlreadyLogged(Some(index)) => index,
@@ -254,11 +255,7 @@ impl SigningContext<'_> {
             return Ok(Some(entry.clone()));
         }
         // Some logs cannot be read at the URL for new entries.
-        Ok(log::fetch_entry_from_tiles(self.client, &log.url, index, |checkpoint| {
-            self.trust.find_log_id(checkpoint)
-        })
-        .await
-        .ok())
+        Ok(log::fetch_entry_from_tiles(self.client, &log.url, index, find_log_id).await.ok())
     }
 
     /// Waits until the clock of this machine reaches the times of the log entries, if it is less than a minute behind. The

@@ -34,6 +34,7 @@ pub struct LogState {
     entries: Mutex<Vec<String>>,
     skips_validation: AtomicBool,
     frozen: AtomicBool,
+    omits_log_id: AtomicBool,
     witnesses: Mutex<Vec<NoteSigner>>,
 }
 
@@ -60,6 +61,7 @@ impl RekorV2 {
             entries: Mutex::default(),
             skips_validation: AtomicBool::default(),
             frozen: AtomicBool::default(),
+            omits_log_id: AtomicBool::default(),
             witnesses: Mutex::default(),
         })
     }
@@ -67,6 +69,11 @@ impl RekorV2 {
     /// The name in the first line of every checkpoint.
     pub fn origin(&self) -> &str {
         self.state.signer.origin()
+    }
+
+    /// Leaves `logId` out of later responses, as `CLIENTS.md` of `rekor-tiles` announces.
+    pub fn omit_log_id(&self) {
+        self.state.omits_log_id.store(true, Ordering::Relaxed);
     }
 
     /// The number of entries.
@@ -213,7 +220,7 @@ impl LogState {
         let hashes: Vec<String> = tree.inclusion_proof(index).iter().map(base64).collect();
         // 64-bit numbers are strings. Zero and empty values are present, because a Python client requires
         // them.
-        let entry = json!({
+        let mut entry = json!({
             "logIndex": index.to_string(),
             "logId": {"keyId": base64(self.signer.key_id())},
             "kindVersion": {"kind": "hashedrekord", "version": "0.0.2"},
@@ -228,6 +235,11 @@ impl LogState {
             },
             "canonicalizedBody": base64(body),
         });
+        if self.omits_log_id.load(Ordering::Relaxed)
+            && let Some(fields) = entry.as_object_mut()
+        {
+            fields.remove("logId");
+        }
         typed_response(StatusCode::CREATED, "application/json", entry.to_string())
     }
 }

@@ -279,9 +279,11 @@ impl CaseRepository<'_> {
             let signature = signer.sign(&message).unwrap();
             let by = log::EntryVerifier::Key(signer.public());
             let submission =
-                log::submit_hashedrekord(&service, &rekor.parse().unwrap(), by, &message, &signature)
-                    .await
-                    .unwrap();
+                log::submit_hashedrekord(&service, &rekor.parse().unwrap(), by, &message, &signature, |_| {
+                    None
+                })
+                .await
+                .unwrap();
             let log::LogSubmission::Entry(entry) = submission else {
                 panic!("the log has the entry already")
             };

@@ -1020,6 +1020,19 @@ fn errors_of_frozen_and_old_logs_name_the_next_step() {
 }
 
 #[test]
+fn an_entry_without_a_log_id_gets_the_id_of_the_trusted_log() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.bed.log.omit_log_id();
+    env.attest_all(&release, &["github", "garnix"]);
+    env.quorate(&["verify", &release.reference]).exits(0);
+
+    let stranger = quorate_bed::RekorV2::start();
+    stranger.omit_log_id();
+    env.attest(&release, "basement", AMD64.1, &["--rekor-url", &stranger.url()]).exits(3);
+}
+
+#[test]
 fn attest_warns_before_the_first_bundle_next_to_older_signatures() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");

@@ -35,7 +35,8 @@ pub(crate) fn attach_statement(
         let message = envelope::pre_auth_encoding(&payload);
         let signature = signer.sign(&message).unwrap();
         let by = log::EntryVerifier::Key(signer.public());
-        let submission = log::submit_hashedrekord(&service, &rekor, by, &message, &signature).await.unwrap();
+        let submission =
+            log::submit_hashedrekord(&service, &rekor, by, &message, &signature, |_| None).await.unwrap();
         let log::LogSubmission::Entry(entry) = submission else { panic!("the log has the entry already") };
         let stamp = tsa::fetch_timestamp(&service, &stamps, &signature).await.unwrap();
         let sealed = envelope::build_envelope(payload, signature);

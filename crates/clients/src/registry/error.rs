@@ -557,6 +557,9 @@ impl RegistryError {
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.text.contains("write_package") => {
                 "the token cannot write this package. For the token of a CI job, open the settings of the package on GitHub, and add the repository below \"Manage Actions access\" with the role Write".to_owned()
             }
+            Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.text.contains("installation not allowed to Write") => {
+                "the token of this job cannot write packages: add `packages: write` to the `permissions` of the job".to_owned()
+            }
             Self::Denied { reply, .. } if reply.text.contains("not authorized to perform: ecr:") => {
                 "allow the action in the message in the IAM policy of this login".to_owned()
             }

@@ -123,6 +123,10 @@ impl RegistrySnapshot {
         }
     }
 
+    pub(super) fn has_seen_manifest(&self, manifest: &Reference) -> bool {
+        self.heads.peek(manifest).flatten().is_some()
+    }
+
     pub(super) async fn list_tags(
         &self,
         registry: &Registry,

@@ -194,6 +194,12 @@ impl Registry {
         self.seen_content().is_some_and(|seen| seen.find(&format_upload_address(manifest)).is_some())
     }
 
+    /// Whether the registry has shown this client that it has the manifest.
+    pub(super) fn has_seen_manifest(&self, manifest: &Reference) -> bool {
+        self.seen_content().is_some_and(|seen| seen.find(&manifest.to_string()).is_some())
+            || self.snapshot().is_some_and(|snapshot| snapshot.has_seen_manifest(manifest))
+    }
+
     fn seen_content(&self) -> Option<&SeenContent> {
         match &self.stored.as_ref()?.confirmation {
             Confirmation::OncePerRepository(seen) => Some(seen),

@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_types::error::Error;
 use quorate_verify::attestation::PublicKey;
-use serde_json::json;
+use serde_json::{Value, json};
 use sigstore_crypto::sha256;
 use sigstore_rekor::entry::{HashedRekordV2, LogEntry, RekorV2KeyDetails};
 use sigstore_types::{
@@ -64,6 +64,7 @@ pub enum LogSubmission {
 }
 
 /// Logs an envelope, and returns the entry with its inclusion proof. It is verified later, with the complete bundle.
+/// `find_log_id` returns the ID of the log that a checkpoint names.
 ///
 /// # Errors
 /// When the log is unreachable, refuses the entry, or returns an invalid response.
@@ -72,6 +73,7 @@ pub async fn submit_envelope(
     log: &RekorLog,
     verifier: EntryVerifier<'_>,
     envelope: &DsseEnvelope,
+    find_log_id: impl Fn(&Checkpoint) -> Option<LogId>,
 ) -> Result<LogSubmission, Error> {
     match log.version {
         RekorVersion::V1 => submit_dsse_entry(service, &log.url, verifier, envelope)
@@ -79,7 +81,7 @@ pub async fn submit_envelope(
             .map(|entry| LogSubmission::Entry(Box::new(entry))),
         RekorVersion::V2 => {
             let signature = envelope.signature.sig.as_bytes();
-            submit_hashedrekord(service, &log.url, verifier, &envelope.pae(), signature).await
+            submit_hashedrekord(service, &log.url, verifier, &envelope.pae(), signature, find_log_id).await
         }
     }
 }
@@ -152,6 +154,7 @@ pub async fn submit_hashedrekord(
     verifier: EntryVerifier<'_>,
     message: &[u8],
     signature: &[u8],
+    find_log_id: impl Fn(&Checkpoint) -> Option<LogId>,
 ) -> Result<LogSubmission, Error> {
     let url = join_url(base, "api/v2/log/entries")?;
     let digest = sha256(message);
@@ -185,8 +188,21 @@ pub async fn submit_hashedrekord(
     }
 
     serde_json::from_slice(&response.bytes)
+        .and_then(|entry| serde_json::from_value(add_missing_log_id(entry, find_log_id)))
         .map(|entry| LogSubmission::Entry(Box::new(entry)))
         .map_err(|error| unexpected_response_error(&url, response.status, &response.bytes).caused_by(error))
+}
+
+/// Rekor v2 will drop `logId` from its responses (rekor-tiles, `CLIENTS.md`), but a bundle needs it.
+fn add_missing_log_id(mut entry: Value, find_log_id: impl Fn(&Checkpoint) -> Option<LogId>) -> Value {
+    let checkpoint = entry.pointer("/inclusionProof/checkpoint/envelope").and_then(Value::as_str);
+    if entry.get("logId").is_none_or(Value::is_null)
+        && let Some(id) = checkpoint.and_then(|text| find_log_id(&Checkpoint::from_text(text).ok()?))
+        && let Some(fields) = entry.as_object_mut()
+    {
+        fields.insert("logId".to_owned(), json!(id));
+    }
+    entry
 }
 
 async fn submit_dsse_entry(

@@ -36,7 +36,7 @@ const MAX_TUF_FILE_BYTES: u64 = 4 << 20;
 const MALFORMED_ROOT_HINT: &str = "the file must contain one trusted root, as JSON. `gh attestation trusted-root` prints \
     one on each line: keep only the line of your instance";
 const MALFORMED_TUF_ROOT_HINT: &str = "`tuf_root` in the policy, or `--tuf-root`, must name a `root.json` of that repository, \
-    such as `1.root.json`. A `trusted_root.json` belongs in `trusted_root` or `--trusted-root`";
+    preferably the newest. A `trusted_root.json` belongs in `trusted_root` or `--trusted-root`";
 
 /// Where a trusted root comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]

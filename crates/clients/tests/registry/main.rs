@@ -178,6 +178,7 @@ async fn a_package_that_belongs_to_another_repository_has_its_own_hint() {
     push_subject(&bed);
     for (message, hint) in [
         ("permission_denied: write_package", "Manage Actions access"),
+        ("installation not allowed to Write organization package", "`packages: write`"),
         ("permission_denied: read_package", "docker login"),
     ] {
         let body = serde_json::json!({"errors": [{"code": "DENIED", "message": message}]}).to_string();
@@ -905,6 +906,27 @@ async fn sixteen_concurrent_builders_lose_no_vote() {
     // Each builder wrote its own tag once.
     let derived = bed.writes().iter().filter(|r| r.path.contains(".q-b")).count();
     assert_eq!(derived, 20 * 16);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_manifest_only_shows_a_missing_referrers_api_if_the_manifest_exists() {
+    let bed = start_registry(true);
+    let subject = push_subject(&bed);
+    let (repository, other) = (repository(&bed), Digest::of(b"other"));
+    bed.add_fault(Fault::manifest_unknown().path("/referrers/"));
+
+    for (is_subject_read, requests) in [(false, 2), (true, 1)] {
+        for registry in [anonymous_client().with_download_cache(), anonymous_client().with_snapshot(None)] {
+            if is_subject_read {
+                registry.fetch_manifest(&repository.at_digest(subject.digest)).await.unwrap().unwrap();
+            }
+            bed.clear_requests();
+            for digest in [subject.digest, other] {
+                registry.fetch_referrers(&repository, digest).await.unwrap();
+            }
+            assert_eq!(response_statuses(&bed, "GET", "/referrers/").len(), requests);
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

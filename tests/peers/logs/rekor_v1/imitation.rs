@@ -80,7 +80,9 @@ fn compare_submissions(logs: &BothLogs, keys: &[KeyPair; 2]) {
     assert_refused(logs.submit(EntryVerifier::Certificate(b"no certificate"), &about_key), Some(400));
     let as_v2 = logs.compare(async |log| {
         let v2 = RekorLog { url: log.url.clone(), version: RekorVersion::V2 };
-        submit_envelope(&log.service, &v2, EntryVerifier::Key(stranger.public()), &about_key).await.map(drop)
+        submit_envelope(&log.service, &v2, EntryVerifier::Key(stranger.public()), &about_key, |_| None)
+            .await
+            .map(drop)
     });
     assert_refused(as_v2, Some(404));
 }
@@ -225,7 +227,8 @@ impl BothLogs {
     fn submit(&self, verifier: EntryVerifier<'_>, envelope: &DsseEnvelope) -> Result<u64, Refusal> {
         let (index, _) = self.compare(async |log| {
             let v1 = RekorLog { url: log.url.clone(), version: RekorVersion::V1 };
-            let LogSubmission::Entry(entry) = submit_envelope(&log.service, &v1, verifier, envelope).await?
+            let LogSubmission::Entry(entry) =
+                submit_envelope(&log.service, &v1, verifier, envelope, |_| None).await?
             else {
                 panic!("only a Rekor v2 returns no entry");
             };

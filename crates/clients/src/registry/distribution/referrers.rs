@@ -60,7 +60,10 @@ impl Registry {
             let request_line = request.request_line(&host);
             let response = self.send(&host, request).await?;
             if pages.is_first_page() && means_no_referrers_api(&response) {
-                host.remember_no_referrers_api(path, is_about_subject(&response).then_some(digest));
+                // GHCR has no such API, and returns `MANIFEST_UNKNOWN` also for an image that it has.
+                let may_lack_subject =
+                    is_about_subject(&response) && !self.has_seen_manifest(&repository.at_digest(digest));
+                host.remember_no_referrers_api(path, may_lack_subject.then_some(digest));
                 return Ok(Referrers::Unsupported);
             }
             if response.presence != Presence::Found {
