@@ -102,11 +102,8 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
     let quote = |pattern: String| if pattern == "v*" { pattern } else { quote_yaml(&pattern) };
     let patterns: Vec<String> = project.git_tags.workflow_patterns().into_iter().map(quote).collect();
     let trigger = patterns.join("\n      - ");
-    let publishes_name = project.uses_public_log_by_default() && !project.has_key();
-    let has_variables = project.has_trusted_root
-        || project.has_signing_config
-        || project.transparency.is_some()
-        || publishes_name;
+    let has_variables =
+        project.has_trusted_root || project.has_signing_config || project.transparency.is_some();
     let commit_prefix = project.commit_prefix();
 
     let has_steps = project.has_scheduled_job();
@@ -147,7 +144,6 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
         .with_condition("has_trusted_root", project.has_trusted_root)
         .with_condition("has_signing_config", project.has_signing_config)
         .with_quoted("transparency", project.transparency.map(TransparencyLevel::as_str))
-        .with_condition("publishes_name", publishes_name)
         .with_condition("has_variables", has_variables)
 }
 

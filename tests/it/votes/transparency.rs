@@ -273,7 +273,7 @@ fn a_private_repository_only_signs_in_public_if_options_choose_that() {
 #[test]
 fn init_writes_the_choice_into_the_policy_and_the_jobs() {
     for (option, expected) in [
-        ("", &["only-public-source: true", "keeps the repository's name permanently"][..]),
+        ("", &["keeps the repository's name permanently"][..]),
         ("--transparency rekor", &["transparency: 'rekor'"]),
         ("--transparency none", &["transparency: 'none'", "transparency = \"none\"", "BUILDER_KEY"]),
     ] {
@@ -285,7 +285,6 @@ fn init_writes_the_choice_into_the_policy_and_the_jobs() {
 
         let shown = run_without(&env, ALL_SERVICES, &line).exits(0).stderr;
         assert!(expected.iter().all(|text| shown.contains(text)), "{shown}");
-        assert_eq!(shown.contains("only-public-source"), option.is_empty(), "{shown}");
     }
 }
 

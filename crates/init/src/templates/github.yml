@@ -35,8 +35,6 @@ jobs:
       systems: __runners__
       builder: __builder__
       key: 'env:BUILDER_KEY' #if has_key
-      # Public logs would keep the name of a private repository. To accept this, add `transparency: rekor`. #if publishes_name
-      only-public-source: true #if publishes_name
       transparency: __transparency__
       trusted-root: 'trusted_root.json' #if has_trusted_root
       signing-config: 'signing_config.json' #if has_signing_config

@@ -61,8 +61,6 @@ quorate:move-latest:
   variables:
     QUORATE_JOB_MANUAL: 'true'
 variables: #if has_variables
-  # Public logs would keep the name of a private project. To accept this, add `QUORATE_TRANSPARENCY: rekor`. #if publishes_name
-  QUORATE_ONLY_PUBLIC_SOURCE: 'true' #if publishes_name
   QUORATE_TRANSPARENCY: __transparency__
   QUORATE_TRUSTED_ROOT: 'trusted_root.json' #if has_trusted_root
   QUORATE_SIGNING_CONFIG: 'signing_config.json' #if has_signing_config
