@@ -1,5 +1,5 @@
 //! Chooses the services and the method with which a vote or a record is signed. A public log keeps each entry for ever, so
-//! nothing goes there against the policy (invariant 43).
+//! nothing goes there against the policy (invariant 56).
 
 use std::path::Path;
 
