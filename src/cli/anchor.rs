@@ -23,6 +23,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS, VOTE_OPTIONS};
 use super::option_files::format_path;
 use super::policy_args::PolicySourceArgs;
+use super::policy_request::PolicyUse;
 use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, require_secure_url};
 use super::timeouts;
@@ -172,7 +173,7 @@ impl CliCommand for AnchorArgs {
                 submit_images(images, signer, rules, session).await
             }
             AnchorSubcommand::Renew { signer, rules } => {
-                let policy = rules.load_given_or_local_policy(session).await?;
+                let policy = rules.load_current_policy(PolicyUse::Other, session).await?;
                 let registry = open_log_registry(session, &policy, Access::Push)?;
                 registry.announce_registries(&policy, []);
 
@@ -185,13 +186,13 @@ impl CliCommand for AnchorArgs {
                 Ok(CommandOutput::success(renewed).with_notes(notes))
             }
             AnchorSubcommand::Status { rules } => {
-                let policy = rules.load_given_or_local_policy(session).await?;
+                let policy = rules.load_current_policy(PolicyUse::Other, session).await?;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
                 registry.announce_registries(&policy, []);
                 Ok(CommandOutput::success(fetch_release_log_status(&registry, &policy).await?))
             }
             AnchorSubcommand::Proof { image, rules } => {
-                let policy = rules.load_given_or_local_policy(session).await?;
+                let policy = rules.load_current_policy(PolicyUse::Other, session).await?;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
                 registry.announce_access(&image.repository, Access::Pull)?;
                 Ok(CommandOutput::success(report::InclusionProofReport(
@@ -204,7 +205,7 @@ impl CliCommand for AnchorArgs {
             }
             #[cfg(feature = "anchor-evm")]
             AnchorSubcommand::Contract { quorum, rules } => {
-                build_contract_creation(*quorum, &rules.load_given_or_local_policy(session).await?)
+                build_contract_creation(*quorum, &rules.load_current_policy(PolicyUse::Other, session).await?)
             }
         }
     }
@@ -217,7 +218,7 @@ async fn submit_images(
     rules: &PolicySourceArgs,
     session: &CommandSession,
 ) -> Result<CommandOutput, Error> {
-    let policy = rules.load_given_or_local_policy(session).await?;
+    let policy = rules.load_current_policy(PolicyUse::SubmitToLog, session).await?;
     let registry = open_log_registry(session, &policy, Access::Push)?;
     for image in images {
         registry.announce_access(&image.repository, Access::Push)?;
@@ -264,7 +265,7 @@ async fn build_vote_transactions(
     rules: &PolicySourceArgs,
     session: &CommandSession,
 ) -> Result<CommandOutput, Error> {
-    let policy = rules.load_given_or_local_policy(session).await?;
+    let policy = rules.load_current_policy(PolicyUse::Other, session).await?;
     if policy.contracts_for(&image.repository).is_empty() {
         return Err(Error::invalid_request("the policy has no contract for this image")
             .hint_policy_change("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));

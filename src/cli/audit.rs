@@ -40,6 +40,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
 use super::option_files::format_path;
 use super::policy_args::ApprovalArgs;
+use super::policy_request::PolicyUse;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
@@ -242,8 +243,8 @@ impl AuditArgs {
     /// copy, so projects then come from the current folder, like the default policy.
     async fn read_cluster_file(&self, session: &CommandSession) -> Result<Option<ClusterFile>, Error> {
         let Some(mut file) = read_cluster_file(self.cluster.as_deref())? else { return Ok(None) };
-        let commit = self.approval.rules.policy_ref.select_commit(session).await?;
-        if commit.is_some_and(|commit| !commit.is_in_checkout(&file.path)) {
+        let selected = self.approval.rules.policy_ref.select_source(&|| (), session).await?;
+        if selected.source.commit_files().is_some_and(|commit| !commit.is_in_checkout(&file.path)) {
             file.use_current_folder();
         }
         Ok(Some(file))
@@ -257,15 +258,16 @@ impl AuditArgs {
     ) -> Result<ClusterPolicies, Error> {
         let rules = &self.approval.rules;
         let Some(projects) = rules.find_projects(file, session)? else {
-            let policy = rules.load_given_policy(session).await?;
+            let policy = rules.load_given_policy(PolicyUse::Other, session).await?;
             let cluster = file.map(|file| file.parse_for(&policy)).transpose()?;
             return Ok(
                 PolicySettings { policy, cluster, trust_sources: Vec::new(), votes_from: Vec::new() }.into()
             );
         };
 
-        let policies = match rules.policy_ref.select_commit(session).await? {
-            Some(commit) => projects.read_from_commit(&commit, session).await?,
+        let selected = rules.policy_ref.select_source(&|| (), session).await?;
+        let policies = match selected.source.commit_files() {
+            Some(commit) => projects.read_from_commit(&selected, commit, session).await?,
             None => projects.read_from_disk(None, session)?,
         };
         print_project_warnings(&policies, session);
@@ -415,7 +417,7 @@ impl AuditArgs {
                 repository,
                 &VerdictPurpose::Verify,
             )?;
-            let expected_commit = self.approval.expect_commit.0.clone();
+            let expected_commit = self.approval.expected_commit();
             Ok(CheckRequest { raised_quorum, expected_commit, ..own.to_request(image)? })
         };
 

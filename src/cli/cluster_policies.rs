@@ -9,10 +9,11 @@ use quorate_admission::policies::{
 use quorate_clients::registry::Registry;
 use quorate_clients::sigstore::trust::TrustedRootLocation;
 use quorate_cluster::ClusterSettings;
+use quorate_system::policy_source::CommitFiles;
 use quorate_types::error::Error;
 
 use super::policy_args::{PolicyFileArgs, PolicySourceArgs};
-use super::selected_commit::SelectedCommit;
+use super::selected_source::SelectedSource;
 use super::session::CommandSession;
 use super::value_parsers::{ValueOrAny, flatten_lists};
 
@@ -84,7 +85,8 @@ impl<'a> ProjectsFile<'a> {
     /// Reads all projects from a commit. No file on the disk replaces one that the commit lacks (invariant 9).
     pub(super) async fn read_from_commit(
         &self,
-        commit: &SelectedCommit,
+        selected: &SelectedSource,
+        commit: CommitFiles<'_>,
         session: &CommandSession,
     ) -> Result<ClusterPolicies, Error> {
         let reader = ProjectReader {
@@ -92,11 +94,14 @@ impl<'a> ProjectsFile<'a> {
             default_root: None,
             plain_http: &session.plain_http_hosts(),
         };
-        let policies = Box::pin(reader.read_committed(self.file, commit.files())).await?;
+        let policies = Box::pin(reader.read_committed(self.file, commit)).await?;
 
         let projects = self.cluster.projects().as_slice().iter();
         let paths: Vec<_> = projects.map(|project| self.file.locate(&project.policy_path())).collect();
-        Box::pin(commit.announce_projects(&self.file.locate("projects"), &paths, session)).await?;
+        Box::pin(selected.warn_of_doubts(&paths, session)).await;
+        selected
+            .announce(&format!("the policies in `{}`", self.file.locate("projects").display()), session)
+            .await?;
         Ok(policies)
     }
 }

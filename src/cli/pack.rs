@@ -1,6 +1,5 @@
 //! `quorate pack`.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -10,18 +9,19 @@ use quorate_report::pack as report;
 use quorate_report::page::data::{Base64Bytes, PageData, ReleasePageTemplate};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::verdict::{VerdictNoteCode, to_refusal_error};
-use quorate_system::ci::committed_policy::PolicyWithFiles;
+use quorate_system::files::PolicyWithFiles;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::oci::image_name::ImageName;
-use quorate_verify::policy::{Policy, VerdictPurpose};
+use quorate_verify::policy::VerdictPurpose;
 use url::Url;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::option_files::{format_path, read_option_file};
+use super::option_files::format_path;
 use super::policy_args::ApprovalArgs;
+use super::policy_request::PolicyUse;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{parse_image_name, parse_page_url};
@@ -70,11 +70,10 @@ impl CliCommand for PackArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.approval.rules.load_given_or_local_policy(session).await?;
-        let page_parts = match &self.page {
-            Some(page) => Some((read_empty_page(page)?, self.read_policy_files(session).await?)),
-            None => None,
-        };
+        let rules = &self.approval.rules;
+        let source = rules.load_policy_files(&rules.to_request(PolicyUse::Pack), session).await?;
+        let policy = &source.policy;
+        let template = self.page.as_deref().map(read_empty_page).transpose()?;
 
         let access = if self.attach { Access::Push } else { Access::Pull };
         let registry = session.registry_client_for(access, timeouts::CHECK_SECONDS)?;
@@ -85,22 +84,22 @@ impl CliCommand for PackArgs {
             image: self.image.reference.clone(),
             votes_from: self.approval.rules.announce_vote_repositories(&registry)?,
             raised_quorum: self.approval.resolve_raised_quorum(
-                &policy,
+                policy,
                 repository,
                 &VerdictPurpose::Verify,
             )?,
-            commit: self.approval.expect_commit.0.clone(),
+            commit: self.approval.expected_commit(),
             attach: self.attach,
         };
         let trust = &self.approval.rules.trust;
-        let (trusts, roots) = trust.load_trusts_and_roots(&policy, &registry, session).await?;
+        let (trusts, roots) = trust.load_trusts_and_roots(policy, &registry, session).await?;
 
         let mut notes = Vec::new();
-        let write_bundle = |bundle: &[u8]| match (&self.out, page_parts) {
+        let write_bundle = |bundle: &[u8]| match (&self.out, template) {
             (None, _) => Ok(()),
             (Some(path), None) => write_pack_output("offline bundle", path, bundle),
-            (Some(path), Some((template, source))) => {
-                let page = template.fill(&self.build_page_data(&policy, source, bundle, roots)?);
+            (Some(path), Some(template)) => {
+                let page = template.fill(&self.build_page_data(&source, bundle, roots)?);
                 notes.push(format!(
                     "the release page `{}` has the digest\n{}",
                     format_path(path),
@@ -113,7 +112,7 @@ impl CliCommand for PackArgs {
         let note = |note: VerdictNoteCode| session.warn(note.text());
         let report = Box::pin(pack_image(
             &registry,
-            &policy,
+            policy,
             &trusts,
             &request,
             self.image.pinned_tag.clone(),
@@ -130,25 +129,10 @@ impl CliCommand for PackArgs {
 }
 
 impl PackArgs {
-    async fn read_policy_files(&self, session: &CommandSession) -> Result<PolicyWithFiles, Error> {
-        let path = self.approval.rules.policy_path();
-        if let Some(committed) = self.approval.rules.policy_ref.read_policy_files(path, session).await? {
-            return Ok(committed);
-        }
-
-        let mut named_files = BTreeMap::new();
-        let policy = files::read_policy_and_files(path, |name, bytes| {
-            named_files.insert(name.to_owned(), bytes.to_vec());
-        })?;
-        let text = String::from_utf8_lossy(&read_option_file(path)?).into_owned();
-        Ok(PolicyWithFiles { policy, text, named_files })
-    }
-
-    /// The data for a release page. It is an error if a browser would not approve it under `policy`.
+    /// The data for a release page. It is an error if a browser would not approve it.
     fn build_page_data(
         &self,
-        policy: &Policy,
-        source: PolicyWithFiles,
+        source: &PolicyWithFiles,
         bundle: &[u8],
         roots: Vec<(String, Vec<u8>)>,
     ) -> Result<PageData, Error> {
@@ -158,11 +142,11 @@ impl PackArgs {
         let data = PageData {
             repository: self.image.reference.repository.to_string(),
             bundle: Base64Bytes(bundle.to_vec()),
-            policy: source.text,
+            policy: source.text.clone(),
             policy_files: source
                 .named_files
-                .into_iter()
-                .map(|(name, bytes)| (name, Base64Bytes(bytes)))
+                .iter()
+                .map(|(name, bytes)| (name.clone(), Base64Bytes(bytes.clone())))
                 .collect(),
             trusted_roots: roots.into_iter().map(|(name, root)| (name, Base64Bytes(root))).collect(),
             created: Some(now),
@@ -170,11 +154,6 @@ impl PackArgs {
         };
 
         let verdict = data.judge(now).map_err(|error| page_error().caused_by(error))?.verified.verdict;
-        if verdict.policy != policy.digest() {
-            return Err(page_error()
-                .caused_by("the policy changed during the run")
-                .hint("run the same command again"));
-        }
         match to_refusal_error(&verdict) {
             None => Ok(data),
             Some(error) => {

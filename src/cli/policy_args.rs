@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_clients::registry::{Access, Registry};
-use quorate_system::files;
+use quorate_system::files::{self, PolicyWithFiles};
+use quorate_system::policy_source::PolicySource;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_EVIDENCE_REPOSITORIES;
 use quorate_types::oci::{Digest, Repository};
@@ -15,9 +16,12 @@ use quorate_verify::policy::{Policy, RequiredQuorum, VerdictPurpose};
 
 use super::option_files::format_path;
 use super::policy_ref::{NoPolicyRef, PolicyRefArg, or_default_policy};
+use super::policy_request::{PolicyRequest, PolicyUse};
 use super::session::CommandSession;
 use super::trust::TrustArgs;
-use super::unnamed_policy::{NearbyPolicy, to_missing_policy_error, to_unnamed_policy_error};
+use super::unnamed_policy::{
+    to_missing_policy_error, to_unnamed_policy_error, to_unnamed_service_policy_error,
+};
 use super::value_parsers::{
     NAME_SEPARATORS, NO_REQUIREMENT, SeparatedList, ValueOrAny, flatten_lists, list_parser, parse_image_name,
 };
@@ -26,6 +30,9 @@ use super::value_parsers::{
 #[derive(Args)]
 pub(super) struct PolicySourceArgs<Ref: Args = PolicyRefArg> {
     /// Policy file [default: quorate.toml]
+    ///
+    /// Without an option for the policy, `promote`, `publish`, `anchor`, `pack` and `status` read that file from the default
+    /// branch of `origin`. `verify` and `audit` have no default.
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     pub(super) policy: Option<PathBuf>,
     #[command(flatten)]
@@ -56,42 +63,68 @@ pub(super) struct ApprovalArgs {
     /// Require the quorum of this environment, if it is higher than in the policy
     #[arg(long, value_name = "NAME", env = "QUORATE_ENVIRONMENT")]
     environment: Option<String>,
-    /// Accept only an image of this commit
-    #[arg(long, value_name = "COMMIT", default_value = NO_REQUIREMENT, env = "QUORATE_EXPECT_COMMIT")]
-    pub(super) expect_commit: ValueOrAny<CommitHash>,
-}
-
-/// The policy in the current folder, with a note.
-pub(super) fn read_local_policy(session: &CommandSession) -> Result<Option<Policy>, Error> {
-    let Some(local) = files::find_default_policy() else { return Ok(None) };
-    session.print_note(&format!("using the policy `{}`", format_path(&local)));
-    session.read_policy(&local).map(Some)
+    /// Accept only an image of this commit, or of `any`
+    ///
+    /// In the CI job of a git tag such as `v1.5.0`, `promote IMAGE:git-v1.5.0` expects the commit of that job by default.
+    #[arg(long, value_name = "COMMIT", env = "QUORATE_EXPECT_COMMIT")]
+    pub(super) expect_commit: Option<ValueOrAny<CommitHash>>,
 }
 
 impl PolicySourceArgs {
-    /// The given policy. `verify` and `audit` never use the policy in the current folder, because the author of a
-    /// checkout must not decide which images run.
-    pub(super) async fn load_given_policy(&self, session: &CommandSession) -> Result<Policy, Error> {
-        match self.policy_ref.read_named_policy(self.policy.as_deref(), session).await? {
-            Some(policy) => self.check_pinned_digest(policy, self.policy_path()),
-            None => Err(to_unnamed_policy_error(Box::pin(NearbyPolicy::find()).await.as_ref(), session)),
-        }
+    pub(super) fn to_request(&self, purpose: PolicyUse) -> PolicyRequest<'_> {
+        self.policy_ref.to_request(self.policy.as_deref(), purpose)
     }
 
-    /// The given policy, or the policy in the current folder.
+    /// The given policy. `verify` and `audit` have no default, because the author of a checkout must not decide which images
+    /// run, and `origin` may be another project.
+    pub(super) async fn load_given_policy(
+        &self,
+        purpose: PolicyUse,
+        session: &CommandSession,
+    ) -> Result<Policy, Error> {
+        if !self.to_request(purpose).is_named() {
+            return Err(to_unnamed_policy_error(session).await);
+        }
+        self.load_current_policy(purpose, session).await
+    }
+
+    /// The given policy, or the policy in the current folder. For commands that approve nothing.
     pub(super) async fn load_given_or_local_policy(&self, session: &CommandSession) -> Result<Policy, Error> {
-        if self.is_policy_named() {
-            return self.load_given_policy(session).await;
+        if self.to_request(PolicyUse::Other).is_named() {
+            return self.load_current_policy(PolicyUse::Other, session).await;
         }
 
-        match read_local_policy(session)? {
-            Some(policy) => self.check_pinned_digest(policy, self.policy_path()),
-            None => Err(to_missing_policy_error(Box::pin(NearbyPolicy::find()).await.as_ref(), session)),
-        }
+        let Some(path) = files::find_default_policy() else {
+            return Err(to_missing_policy_error(&PolicySource::Disk, session).await);
+        };
+        note_local_policy(&path, session);
+        self.check_pinned_digest(session.read_policy(&path)?, &path)
     }
 
-    pub(super) fn is_policy_named(&self) -> bool {
-        self.policy.is_some() || self.policy_ref.is_given()
+    /// The given policy, or the policy of the default branch.
+    pub(super) async fn load_current_policy(
+        &self,
+        purpose: PolicyUse,
+        session: &CommandSession,
+    ) -> Result<Policy, Error> {
+        Ok(self.load_policy_files(&self.to_request(purpose), session).await?.policy)
+    }
+
+    /// Like [`Self::load_current_policy`], with the bytes of its files. `request` comes from [`Self::to_request`].
+    pub(super) async fn load_policy_files(
+        &self,
+        request: &PolicyRequest<'_>,
+        session: &CommandSession,
+    ) -> Result<PolicyWithFiles, Error> {
+        let read = Box::pin(request.find_current(session)).await?.require()?;
+        if self.policy_digest.0.is_none() {
+            request.check_is_not_of_git_tag(session).await?;
+        }
+
+        if !request.is_named() && !session.has_policy_of_commit() {
+            note_local_policy(self.policy_path(), session);
+        }
+        Ok(PolicyWithFiles { policy: self.check_pinned_digest(read.policy, self.policy_path())?, ..read })
     }
 
     pub(super) fn policy_path(&self) -> &Path {
@@ -99,12 +132,16 @@ impl PolicySourceArgs {
     }
 }
 
+pub(super) fn note_local_policy(path: &Path, session: &CommandSession) {
+    session.print_note(&format!("using the policy `{}`", format_path(path)));
+}
+
 impl PolicyFileArgs {
     /// The policy of `--policy`, and never the policy in the current folder.
     pub(super) fn read_given_file(&self, session: &CommandSession) -> Result<Policy, Error> {
         match &self.policy {
             Some(path) => self.read_pinned_policy(path, session),
-            None => Err(to_unnamed_policy_error(NearbyPolicy::in_current_folder().as_ref(), session)),
+            None => Err(to_unnamed_service_policy_error(session)),
         }
     }
 
@@ -154,6 +191,11 @@ pub(super) fn check_evidence_from(repositories: &[Repository]) -> Result<(), Err
 }
 
 impl ApprovalArgs {
+    /// The commit of `--expect-commit`.
+    pub(super) fn expected_commit(&self) -> Option<CommitHash> {
+        self.expect_commit.as_ref()?.0.clone()
+    }
+
     /// The quorum that `--environment` and `--quorum` require.
     pub(super) fn resolve_raised_quorum(
         &self,

@@ -2,10 +2,8 @@
 
 use std::path::Path;
 
-use quorate_system::ci::commit_files::CheckoutFolders;
-use quorate_system::ci::committed_policy::read_committed_policy;
-use quorate_system::ci::default_branch::list_default_branches;
 use quorate_system::ci::git;
+use quorate_system::policy_source::{CheckoutFolders, list_default_branch_commits, read_committed_policy};
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::CommitHash;
 
@@ -26,9 +24,11 @@ pub(super) async fn find_other_policy_commit(path: &Path, current: Digest) -> Po
         return PolicyCommit::OutsideCheckout;
     };
 
-    let branches = list_default_branches(&checkout, path).await.unwrap_or_default();
+    // If both `main` and `master` could be meant, a contributor may have pushed one of them.
+    let mut branches = list_default_branch_commits().await.unwrap_or_default();
+    let copies = branches.pop().filter(|_| branches.is_empty()).unwrap_or_default();
     let head = git::find_head_commit().await;
-    for commit in branches.into_iter().map(|branch| branch.commit).chain(head) {
+    for commit in copies.into_iter().chain(head) {
         let read = read_committed_policy(checkout.at(&commit), path).await;
         if read.is_ok_and(|committed| committed.policy.digest() != current) {
             return PolicyCommit::Found(commit);

@@ -1,17 +1,16 @@
-//! `--policy-ref` and `--fetch-policy`: the policy of a branch or commit (invariant 9).
+//! `--policy-ref` and `--fetch-policy`, which choose the source of the policy (invariant 9).
 
 use std::path::Path;
 use std::sync::Arc;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use quorate_system::ci::committed_policy::{PolicyWithFiles, read_committed_policy};
-use quorate_system::sync::lock;
+use quorate_system::policy_source::{FetchOptions, PolicySource};
 use quorate_types::error::Error;
 use quorate_verify::policy::Policy;
 
-use super::policy_url::refuse_policy_url;
-use super::selected_commit::SelectedCommit;
+use super::policy_request::{PolicyRequest, PolicyUse};
+use super::selected_source::SelectedSource;
 use super::session::CommandSession;
 use super::timeouts;
 
@@ -23,13 +22,14 @@ pub(super) const DEFAULT_POLICY: &str = "quorate.toml";
 pub(super) struct PolicyRefArg {
     /// Git branch or commit with the policy
     ///
-    /// For example `origin/main`. `--policy` is then its path, by default `quorate.toml`.
+    /// For example `origin/main`, as the checkout has it. `--policy` is then its path, by default `quorate.toml`.
     #[arg(long, value_name = "REF", env = "QUORATE_POLICY_REF")]
     policy_ref: Option<String>,
     /// Read the policy from the git remote
     ///
     /// The branch is the default branch of `origin`, unless `--policy-ref` names another, such as `upstream/main`. The
-    /// checkout stays unchanged.
+    /// checkout stays unchanged. `promote`, `publish`, `anchor`, `pack`, `status` and `attest` do this by default, if no option
+    /// names a policy.
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_FETCH_POLICY")]
     pub(super) fetch_policy: bool,
 }
@@ -39,9 +39,18 @@ pub(super) struct PolicyRefArg {
 pub(super) struct NoPolicyRef {}
 
 impl PolicyRefArg {
-    /// Whether the policy comes from a commit.
+    /// Whether these options make the policy come from a commit.
     pub(super) fn is_given(&self) -> bool {
-        self.policy_ref.is_some() || self.fetch_policy
+        self.names_commit() || self.fetch_policy
+    }
+
+    pub(super) fn names_commit(&self) -> bool {
+        self.policy_ref.is_some()
+    }
+
+    /// These options with the `path` of `--policy`.
+    pub(super) fn to_request<'a>(&'a self, path: Option<&'a Path>, purpose: PolicyUse) -> PolicyRequest<'a> {
+        PolicyRequest { path, policy_ref: self, purpose, early_login: None }
     }
 
     /// The policy that these options and the `path` of `--policy` name. `None` if none is given.
@@ -58,47 +67,44 @@ impl PolicyRefArg {
 
     /// The policy at `path`: in the named commit, or without these options on the disk.
     pub(super) async fn read_policy(&self, path: &Path, session: &CommandSession) -> Result<Policy, Error> {
-        refuse_policy_url(path, &session.typed)?;
-        let Some(selected) = self.select_commit(session).await? else { return session.read_policy(path) };
-
-        let policy = Box::pin(selected.read_and_announce_policy(path, session)).await?;
-        session.print_policy_warnings(&policy);
-        Ok(policy)
+        Ok(Box::pin(self.to_request(Some(path), PolicyUse::Other).read_named(session)).await?.policy)
     }
 
-    /// Reads the policy with its files, and prints nothing. `None` without these options.
-    pub(super) async fn read_policy_files(
+    /// The source that these options name. It is selected once, because a branch can move during a run.
+    pub(super) async fn select_source(
         &self,
-        path: &Path,
+        before_request: &(dyn Fn() + Sync),
         session: &CommandSession,
-    ) -> Result<Option<PolicyWithFiles>, Error> {
-        let Some(selected) = self.select_commit(session).await? else { return Ok(None) };
-        Box::pin(read_committed_policy(selected.files(), path)).await.map(Some)
-    }
-
-    /// The commit of these options. It is selected once, because a branch can move during a run.
-    pub(super) async fn select_commit(
-        &self,
-        session: &CommandSession,
-    ) -> Result<Option<Arc<SelectedCommit>>, Error> {
-        if let Some(selected) = session.selected_commit() {
-            return Ok(Some(selected));
+    ) -> Result<Arc<SelectedSource>, Error> {
+        if let Some(selected) = session.policy_source().filter(|_| self.is_given()) {
+            return Ok(selected);
         }
 
         let name = self.policy_ref.as_deref();
-        let selected = match name {
+        let source = match name {
             Some(name) if name.trim().is_empty() => {
                 return Err(Error::invalid_request("`--policy-ref` is empty").hint(
                     "name a branch such as `origin/main`, or remove the option and QUORATE_POLICY_REF",
                 ));
             }
             _ if self.fetch_policy => {
-                Box::pin(SelectedCommit::fetch(name, session.timeout_or(timeouts::CHECK_SECONDS))).await?
+                Box::pin(PolicySource::fetch(name, to_fetch_options(before_request, session))).await?
             }
-            Some(name) => Box::pin(SelectedCommit::resolve(name)).await?,
-            None => return Ok(None),
+            Some(name) => Box::pin(PolicySource::resolve(name)).await?,
+            None => PolicySource::Disk,
         };
-        Ok(Some(lock(&session.selected_commit).insert(Arc::new(selected)).clone()))
+        Ok(session.use_policy_source(source))
+    }
+}
+
+pub(super) fn to_fetch_options<'a>(
+    before_request: &'a (dyn Fn() + Sync),
+    session: &'a CommandSession,
+) -> FetchOptions<'a> {
+    FetchOptions {
+        time_limit: session.timeout_or(timeouts::CHECK_SECONDS),
+        ca_file: session.options.ca_file.as_deref(),
+        before_request,
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::btree_map::Entry;
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -13,14 +14,16 @@ use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
 use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome};
-use quorate_system::ci::git;
+use quorate_system::ci::{git, origin};
 use quorate_system::interrupt::Interrupt;
+use quorate_system::policy_source::PolicySource;
 use quorate_terminal::Printer;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Reference, Repository, Tag};
 use quorate_types::reason::Reason;
+use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
@@ -30,10 +33,11 @@ use url::Url;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::outdated_policy::warn_of_outdated_policy;
 use super::policy_args::ApprovalArgs;
+use super::policy_request::{PolicyRequest, PolicyUse};
 use super::pushed_tags::MissingIndex;
 use super::release_records::{RecordServices, ReleaseRecordArgs};
+use super::selected_source::SelectedSource;
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::timeouts;
@@ -48,9 +52,6 @@ use crate::ops::promote::{
 /// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].
 const MAX_TIMED_STEPS: u32 = 10;
 
-const STALE_POLICY_WARNING: &str = "the policy was read before the wait, so this run can miss a withdrawal. With \
-    `--fetch-policy`, the policy at the end of the wait decides";
-
 /// Move tags to an image that enough builders approve
 ///
 /// Checks the image like `verify`. Only an approved image gets tags. By default, `latest` follows the newest release, and
@@ -59,9 +60,8 @@ const STALE_POLICY_WARNING: &str = "the policy was read before the wait, so this
 #[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 #[command(after_help = "\
 Examples:
-  quorate promote ghcr.io/acme/app:git-0123abc --fetch-policy --wait 30m
-  quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2 \\
-      --policy quorate.toml")]
+  quorate promote ghcr.io/acme/app:git-v1.4.2 --wait 30m
+  quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2")]
 pub(super) struct PromoteArgs {
     /// Image, by tag or digest
     #[arg(value_parser = parse_image_name::<ImageName>)]
@@ -94,7 +94,7 @@ pub(super) struct PromoteArgs {
     /// `quorate` also waits for the image's tag, and outlasts outages and rate limits. It does not wait if a builder
     /// dissents. `--timeout` limits each single step.
     ///
-    /// With `--fetch-policy`, the policy at the end of the wait decides. Otherwise, the policy is read once.
+    /// The policy of the remote at the end of the wait decides. A file or a commit that an option names is read once.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, env = "QUORATE_WAIT")]
     wait: Option<Duration>,
     /// Afterwards, remove this candidate tag. May be repeated
@@ -130,11 +130,9 @@ pub(super) struct PromoteArgs {
 }
 
 impl CliCommand for PromoteArgs {
-    const HELP: &[HelpPage] = &[HelpPage::new(
-        "promote",
-        &["image", "tags", "policy", "fetch_policy", "quorum", "wait", "adopt", "dry_run"],
-    )
-    .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url"])];
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("promote", &["image", "tags", "policy", "quorum", "wait", "adopt", "dry_run"])
+            .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url"])];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -147,22 +145,32 @@ impl CliCommand for PromoteArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let follows_branch = self.approval.rules.policy_ref.fetch_policy;
         let mut progress = PromotionProgress::new(self.wait, &session.interrupt, session);
         let mut keys = PromotionKeys::default();
 
+        let mut earlier_source: Option<Arc<SelectedSource>> = None;
         loop {
-            match Box::pin(self.promote_by_current_policy(&mut progress, &mut keys, session)).await {
+            let attempt = async {
+                if let Some(fetched) = earlier_source.as_ref().and_then(|earlier| earlier.source.as_fetched())
+                {
+                    session.use_policy_source(PolicySource::Remote(Box::new(fetched.fetch_again().await?)));
+                }
+                self.promote_by_current_policy(&mut progress, &mut keys, session).await
+            };
+            let result = Box::pin(attempt).await;
+
+            earlier_source =
+                session.policy_source().filter(|selected| selected.source.as_fetched().is_some());
+            match result {
                 Ok(Some(output)) => return Ok(output),
                 Ok(None) => {}
-                Err(error) if follows_branch && progress.pause_after_error(&error).await => {}
+                Err(error) if earlier_source.is_some() && progress.pause_after_error(&error).await => {}
                 Err(error) => {
                     let report = progress.end_with_error(error)?;
                     let (error, warnings) = (report.unfinished.clone(), report.list_warnings());
                     return Ok(CommandOutput::new(report, error).with_warnings(warnings));
                 }
             }
-            session.forget_selected_commit();
         }
     }
 }
@@ -175,17 +183,13 @@ struct PromotionKeys {
 }
 
 impl PromoteArgs {
-    /// Reads the policy and all that depends on it, and promotes. Returns `None` if the branch of the policy has moved.
+    /// Reads the policy and all that depends on it, and promotes. Returns `None` if the branch has changed the policy.
     async fn promote_by_current_policy(
         &self,
         progress: &mut PromotionProgress<'_>,
         PromotionKeys { record_services: services, log_keys }: &mut PromotionKeys,
         session: &CommandSession,
     ) -> Result<Option<CommandOutput>, Error> {
-        let policy = self.approval.rules.load_given_or_local_policy(session).await?;
-        let commit = session.selected_commit();
-        let branch = commit.as_ref().and_then(|commit| commit.fetched.as_ref()).map(FollowedBranch::new);
-        let default_branch = warn_of_outdated_policy(self.approval.rules.is_policy_named(), session).await;
         let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
 
         let access = if self.dry_run { Access::Pull } else { Access::Push };
@@ -195,6 +199,16 @@ impl PromoteArgs {
         }
         registry.announce_access(destination, access)?;
         let votes_from = self.approval.rules.announce_vote_repositories(&registry)?;
+
+        let rules = &self.approval.rules;
+        let early_login = Some((&registry, &self.image.reference.repository));
+        let policy_request = PolicyRequest { early_login, ..rules.to_request(PolicyUse::Promote) };
+        let policy = rules.load_policy_files(&policy_request, session).await?.policy;
+        let selected = session.policy_source();
+        let branch =
+            selected.as_ref().and_then(|selected| selected.source.as_fetched()).map(FollowedBranch::new);
+        // The fetch has had a time limit of its own.
+        let registry = registry.with_deadline(session.timeout_or(timeouts::CHECK_SECONDS));
 
         let raised_quorum = self.approval.resolve_raised_quorum(
             &policy,
@@ -212,6 +226,7 @@ impl PromoteArgs {
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
         *log_keys = self.records.load_log_keys(log_keys.take(), &policy, destination, session)?;
 
+        let job_commit = self.find_commit_of_job().await;
         let request = PromoteRequest {
             log_keys: log_keys.as_ref(),
             image: self.image.reference.clone(),
@@ -221,7 +236,7 @@ impl PromoteArgs {
             tags: flatten_lists(&self.tags),
             no_attachments: self.no_attachments,
             raised_quorum,
-            commit: self.approval.expect_commit.0.clone(),
+            commit: self.approval.expected_commit().or(job_commit.clone()),
             git_ref: self.expand_git_ref(&policy.rules_for_repository(destination))?,
             only_versions: Vec::new(),
             // The checkout only tells which votes to wait for.
@@ -236,7 +251,6 @@ impl PromoteArgs {
             journal: self.journal.clone(),
             untag,
             dry_run: self.dry_run,
-            later_policy: default_branch.later_policy.as_ref(),
             user_options: session.typed.to_user_options(),
             interrupt: &session.interrupt,
         };
@@ -265,9 +279,6 @@ impl PromoteArgs {
         };
         let Some(mut report) = report else { return Ok(None) };
 
-        if branch.is_none() && progress.has_waited_for_votes() && report.has_written() {
-            session.warn(STALE_POLICY_WARNING);
-        }
         if report.record.is_some()
             && let Some(text) = services.as_ref().and_then(|services| services.token_warning.as_ref())
         {
@@ -278,11 +289,17 @@ impl PromoteArgs {
 
         let is_platform_image =
             report.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::NotAnIndex);
-        let branch_warning = default_branch.missing_branch_warning.filter(|_| report.writes_moving_tag());
+        let mut cells = report.verdict.platforms.iter().flat_map(|platform| &platform.cells);
+        let has_other_commit = cells.any(|cell| cell.reason == Some(Reason::CommitUnexpected));
         let warnings = report.list_warnings();
-        let mut output =
-            to_command_output(report, &policy).with_warnings(branch_warning).with_warnings(warnings);
+        let mut output = to_command_output(report, &policy).with_warnings(warnings);
         output.error = output.error.map(|error| complete_missing_option(error, session));
+        if let Some(commit) = job_commit.filter(|_| has_other_commit) {
+            output.error = output.error.map(|error| error.add_hint(format!(
+                "this job is for the commit {commit}. If the release is built from another commit, as by a release bot, name \
+                 it with `--expect-commit`"
+            )));
+        }
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }
@@ -324,6 +341,20 @@ impl PromoteArgs {
         let copy_timeout =
             self.to.as_ref().map(|_| timeout.unwrap_or(Duration::from_secs(timeouts::TRANSFER_SECONDS)));
         self.wait.unwrap_or_default() + copy_timeout.unwrap_or_default() + step_timeout * MAX_TIMED_STEPS
+    }
+
+    /// The default of `--expect-commit`: the commit of a CI job that promotes the candidate of its own git tag. That git tag may
+    /// have moved since the job began. Other jobs, such as a rollback, promote other commits.
+    async fn find_commit_of_job(&self) -> Option<CommitHash> {
+        if self.approval.expect_commit.is_some() {
+            return None;
+        }
+
+        let git_tag = self.image.tag()?.as_str().strip_prefix("git-")?;
+        // A tag cannot have the `/` or `+` of a git tag.
+        let simplify = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
+        let job = origin::find_git_tag_of_job().await?;
+        (simplify(&job.name) == simplify(git_tag)).then_some(job.commit)
     }
 
     /// The full form of `--ref`. A job passes a full ref, which may belong to another image. But if a person's version had

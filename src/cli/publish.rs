@@ -17,6 +17,7 @@ use quorate_verify::policy::{Policy, VerdictPurpose};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::policy_args::PolicySourceArgs;
+use super::policy_request::PolicyUse;
 use super::promote::acknowledge_interrupt;
 use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
@@ -25,6 +26,7 @@ use super::timeouts;
 use super::value_parsers::{
     NO_REQUIREMENT, SeparatedList, ValueOrAny, flatten_lists, parse_duration, parse_image_name,
 };
+use crate::ops::promote::FollowedBranch;
 use crate::ops::publish::{GitSource, PublishRequest, publish_releases};
 
 /// Copy approved releases to the repository from which users pull
@@ -102,7 +104,10 @@ impl CliCommand for PublishArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.rules.load_given_or_local_policy(session).await?;
+        let policy = self.rules.load_current_policy(PolicyUse::Publish, session).await?;
+        let selected = session.policy_source();
+        let branch =
+            selected.as_ref().and_then(|selected| selected.source.as_fetched()).map(FollowedBranch::new);
         self.check_repositories(&policy)?;
         self.check_quorum(&policy)?;
         let sources = self.list_sources(&policy)?;
@@ -122,6 +127,7 @@ impl CliCommand for PublishArgs {
             registry: &registry,
             policy: &policy,
             trusts: &trusts,
+            followed_branch: branch.as_ref(),
             build: &self.build,
             public: &self.to,
             sources,

@@ -59,7 +59,7 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         typed,
         repository,
         held_warnings,
-        selected_commit: Mutex::default(),
+        policy_source: Mutex::default(),
         variable_check,
     };
     let mut outputs = ReportOutputs::new(&session, ci);

@@ -12,8 +12,10 @@ use quorate_clients::registry::{Access, Registry};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::style::TextStyle;
 use quorate_report::style::quote_for_shell;
+use quorate_system::files::PolicyWithFiles;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::messages::{MessageLevel, Messages};
+use quorate_system::policy_source::PolicySource;
 use quorate_system::sync::lock;
 use quorate_system::{ci, files};
 use quorate_terminal::{ColorChoice, Printer, is_interactive};
@@ -26,7 +28,7 @@ use quorate_verify::policy::advice::list_load_warnings;
 use super::new_policy_hint::format_new_policy_commands;
 use super::option_files::format_path;
 use super::policy_url::refuse_policy_url;
-use super::selected_commit::SelectedCommit;
+use super::selected_source::SelectedSource;
 use super::typed_command::TypedCommand;
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration};
 use super::variables::is_variable_set;
@@ -99,8 +101,8 @@ pub(super) struct CommandSession {
     pub(super) repository: Option<Repository>,
     /// The warnings that will follow the report. With `None`, each warning is printed at once.
     pub(super) held_warnings: Mutex<Option<Vec<String>>>,
-    /// The commit of `--policy-ref` or `--fetch-policy`, once the run has selected it.
-    pub(super) selected_commit: Mutex<Option<Arc<SelectedCommit>>>,
+    /// The source of the policy, once the run has selected it.
+    pub(super) policy_source: Mutex<Option<Arc<SelectedSource>>>,
     /// An error if the former variable of an option has a value.
     pub(super) variable_check: Result<(), Error>,
 }
@@ -135,22 +137,22 @@ impl CommandSession {
         self.warn(text);
     }
 
-    pub(super) fn has_held_warnings(&self) -> bool {
-        lock(&self.held_warnings).as_ref().is_some_and(|held| !held.is_empty())
-    }
-
     /// Later warnings are printed at once.
     pub(super) fn take_held_warnings(&self) -> Vec<String> {
         lock(&self.held_warnings).take().unwrap_or_default()
     }
 
-    pub(super) fn selected_commit(&self) -> Option<Arc<SelectedCommit>> {
-        lock(&self.selected_commit).clone()
+    pub(super) fn policy_source(&self) -> Option<Arc<SelectedSource>> {
+        lock(&self.policy_source).clone()
     }
 
-    /// The next read of the policy selects its commit again.
-    pub(super) fn forget_selected_commit(&self) {
-        lock(&self.selected_commit).take();
+    /// From now on, the run reads its policy and its trusted root from this source.
+    pub(super) fn use_policy_source(&self, source: PolicySource) -> Arc<SelectedSource> {
+        lock(&self.policy_source).insert(Arc::new(SelectedSource::new(source))).clone()
+    }
+
+    pub(super) fn has_policy_of_commit(&self) -> bool {
+        self.policy_source().is_some_and(|selected| selected.source.commit_files().is_some())
     }
 
     /// A command for a hint, with the user's options for the connection and the policy.
@@ -158,8 +160,13 @@ impl CommandSession {
         self.typed.to_user_options().format(command)
     }
 
-    /// Reads a policy, and prints its warnings.
+    /// Reads a policy from the disk, and prints its warnings.
     pub(super) fn read_policy(&self, path: &Path) -> Result<Policy, Error> {
+        Ok(self.read_policy_with_files(path)?.policy)
+    }
+
+    /// Like [`Self::read_policy`], with the bytes of its files.
+    pub(super) fn read_policy_with_files(&self, path: &Path) -> Result<PolicyWithFiles, Error> {
         refuse_policy_url(path, &self.typed)?;
 
         if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
@@ -167,9 +174,9 @@ impl CommandSession {
             return Err(error.hint(self.advise_on_empty_policy(path)));
         }
 
-        let policy = files::read_policy(path)?;
-        self.print_policy_warnings(&policy);
-        Ok(policy)
+        let read = files::read_policy_with_files(path)?;
+        self.print_policy_warnings(&read.policy);
+        Ok(read)
     }
 
     pub(super) fn print_policy_warnings(&self, policy: &Policy) {

@@ -105,7 +105,7 @@ impl SignerSetup<'_> {
         session: &CommandSession,
     ) -> Result<(), Error> {
         // A pipe would block the read.
-        if !required.has_log() || session.selected_commit().is_none() || !self.policy_path.is_file() {
+        if !required.has_log() || !session.has_policy_of_commit() || !self.policy_path.is_file() {
             return Ok(());
         }
         // An old checkout may have a file that is no longer valid. The policy of the commit then decides.

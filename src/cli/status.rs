@@ -8,7 +8,7 @@ use clap::builder::BoolishValueParser;
 use quorate_clients::registry::Access;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::shared_checks::SharedChecks;
-use quorate_report::printed_command::{PrintedCommand, UserOptions};
+use quorate_report::printed_command::PrintedCommand;
 use quorate_report::status::{
     ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
 };
@@ -25,9 +25,9 @@ use quorate_verify::policy::{ImageRule, Policy};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::option_files::format_path;
-use super::outdated_policy::warn_of_outdated_policy;
 use super::policy_args::PolicySourceArgs;
 use super::policy_commit::{PolicyCommit, find_other_policy_commit};
+use super::policy_request::PolicyUse;
 use super::scheduled_job::ScheduledJobArgs;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
@@ -43,7 +43,7 @@ use crate::ops::status::{StatusRun, ends_soon};
 Examples:
   quorate status
   quorate status ghcr.io/acme/app --all -o json
-  quorate status --fetch-policy --new-policy quorate.toml")]
+  quorate status --new-policy quorate.toml")]
 pub(super) struct StatusArgs {
     /// Repositories [default: those that the policy names without `*`]
     #[arg(value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>)]
@@ -64,8 +64,7 @@ pub(super) struct StatusArgs {
 }
 
 impl CliCommand for StatusArgs {
-    const HELP: &[HelpPage] =
-        &[HelpPage::new("status", &["repositories", "policy", "fetch_policy", "all", "new_policy"])];
+    const HELP: &[HelpPage] = &[HelpPage::new("status", &["repositories", "policy", "all", "new_policy"])];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -76,8 +75,8 @@ impl CliCommand for StatusArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.rules.load_given_or_local_policy(session).await?;
-        warn_of_outdated_policy(self.rules.is_policy_named(), session).await;
+        let purpose = if self.new_policy.is_some() { PolicyUse::Preview } else { PolicyUse::Other };
+        let policy = self.rules.load_current_policy(purpose, session).await?;
         let new_policy = self.new_policy.as_deref().map(|path| session.read_policy(path)).transpose()?;
         let policies: Vec<&Policy> = std::iter::once(&policy).chain(&new_policy).collect();
         let repositories = self.select_repositories(&policies, session)?;
@@ -109,7 +108,7 @@ impl CliCommand for StatusArgs {
             reads_all: self.all || new_policy.is_some(),
             lists_kept_objects: session.options.output == OutputFormat::Json && job.is_none(),
             job,
-            user_options: self.to_user_options(session),
+            user_options: session.typed.to_user_options(),
         };
         let statuses = run.read_repositories(&repositories).await;
 
@@ -212,7 +211,7 @@ impl StatusArgs {
 
         let new = self.new_policy.as_deref()?;
         let current = self.rules.policy_path();
-        if self.rules.policy_ref.is_given() || current.canonicalize().ok()? != new.canonicalize().ok()? {
+        if session.has_policy_of_commit() || current.canonicalize().ok()? != new.canonicalize().ok()? {
             return None;
         }
 
@@ -235,17 +234,6 @@ impl StatusArgs {
             "{PROBLEM}. Compare it with the policy from before your change:\n{}",
             session.format_command(preview)
         ))
-    }
-
-    /// `verify` takes no policy from the current folder, so the printed commands name it, unless it is outdated.
-    fn to_user_options(&self, session: &CommandSession) -> UserOptions {
-        let typed = session.typed.to_user_options();
-        match files::find_default_policy()
-            .filter(|_| !self.rules.is_policy_named() && !session.typed.is_local_policy_replaced())
-        {
-            Some(policy) => typed.with_local_policy(format_path(&policy)),
-            None => typed,
-        }
     }
 }
 

@@ -127,8 +127,8 @@ impl TrustArgs {
 
     async fn resolve_trust_source(&self, session: &CommandSession) -> Result<TrustedRootLocation, Error> {
         let path = self.trusted_root.as_ref().or(self.tuf_root.as_ref());
-        let committed = match path.zip(session.selected_commit()) {
-            Some((path, commit)) => commit.read_root(path, session).await?,
+        let committed = match path.zip(session.policy_source()) {
+            Some((path, source)) => source.read_root(path, session).await?,
             None => None,
         };
         self.locate_root(committed, session)

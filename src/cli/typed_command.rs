@@ -43,8 +43,8 @@ const SHARED_SWITCHES: [&str; 2] = ["--fetch-policy", "--offline"];
 pub(super) struct TypedCommand {
     /// Empty if an argument is not UTF-8.
     words: Vec<String>,
-    /// The value of `--policy-ref` for the current policy, if the policy in the current folder is outdated.
-    current_policy: OnceLock<String>,
+    /// Set if the policy was fetched without an option.
+    uses_default_branch: OnceLock<()>,
     /// Set if the cluster file has projects.
     has_projects: OnceLock<()>,
 }
@@ -57,21 +57,17 @@ impl TypedCommand {
     }
 
     fn from_words(words: Vec<String>) -> Self {
-        Self { words, current_policy: OnceLock::new(), has_projects: OnceLock::new() }
+        Self { words, uses_default_branch: OnceLock::new(), has_projects: OnceLock::new() }
     }
 
-    /// From now on, printed checks get this `--policy-ref` instead of the policy in the current folder.
-    pub(super) fn replace_local_policy(&self, policy_ref: &str) {
-        let _ = self.current_policy.set(policy_ref.to_owned());
+    /// From now on, printed checks get `--fetch-policy` instead of the policy in the current folder.
+    pub(super) fn use_default_branch(&self) {
+        let _ = self.uses_default_branch.set(());
     }
 
     /// From now on, printed checks do not get the policy in the current folder.
     pub(super) fn leave_policy_to_projects(&self) {
         let _ = self.has_projects.set(());
-    }
-
-    pub(super) fn is_local_policy_replaced(&self) -> bool {
-        self.current_policy.get().is_some()
     }
 
     /// The options that each printed command gets, if it accepts them.
@@ -91,14 +87,14 @@ impl TypedCommand {
     }
 
     fn add_options_for_checks(&self, mut options: UserOptions) -> UserOptions {
-        // A check takes no policy from the current folder, as the running command has.
+        // A check has no default policy, unlike the running command.
         let has_policy = ["QUORATE_POLICY", "QUORATE_POLICY_REF"].into_iter().any(is_variable_set)
             || !self.list_values(&["--policy", "--policy-ref"]).is_empty()
             || self.has_switch("--fetch-policy")
             || is_switched_on("QUORATE_FETCH_POLICY")
             || self.has_projects.get().is_some();
-        if let Some(commit) = self.current_policy.get() {
-            options = options.with_option_for_checks("--policy-ref", commit.clone());
+        if self.uses_default_branch.get().is_some() {
+            options = options.with_switch_for_checks("--fetch-policy");
         } else if !has_policy && let Some(policy) = files::find_default_policy() {
             options = options.with_option_for_checks("--policy", format_path(&policy));
         }

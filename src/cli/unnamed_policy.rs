@@ -2,113 +2,84 @@
 
 use std::path::Path;
 
-use quorate_system::ci::commit_files::CheckoutFolders;
-use quorate_system::ci::default_branch::{Branch, BranchComparison, compare_with_default_branch};
 use quorate_system::files;
+use quorate_system::policy_source::{CheckoutFolders, CommitFiles, PolicySource, has_origin};
 use quorate_types::error::Error;
-use quorate_types::text::to_printable_line;
 
 use super::new_policy_hint::format_new_policy_commands;
-use super::outdated_policy::{advise_on_ambiguous_branch, name_diverged_branches};
 use super::policy_ref::DEFAULT_POLICY;
 use super::session::CommandSession;
 use super::typed_command::append_command;
 
-/// The nearest `quorate.toml` in the current folder, or above it in the checkout.
-pub(super) struct NearbyPolicy {
-    /// Empty, or such as `../../`.
-    folder: String,
-    /// The default branch, if the checkout lacks this policy or its later changes.
-    later: Option<BranchComparison>,
+/// The nearest folder with a `quorate.toml` in the checkout: empty for the current folder, or such as `../../`.
+async fn find_folder_with_policy(source: &PolicySource) -> Option<String> {
+    let depth = CheckoutFolders::find().await.ok().flatten().map_or(0, |checkout| checkout.depth());
+
+    for folder in (0..=depth).map(|levels| "../".repeat(levels)) {
+        if source.has_file(&Path::new(&folder).join(DEFAULT_POLICY)).await.unwrap_or_default() {
+            return Some(folder);
+        }
+    }
+    None
 }
 
-impl NearbyPolicy {
-    pub(super) fn in_current_folder() -> Option<Self> {
-        files::find_default_policy().map(|_| Self { folder: String::new(), later: None })
+/// The error of a command that has looked for `quorate.toml` in this source.
+pub(super) async fn to_missing_policy_error(source: &PolicySource, session: &CommandSession) -> Error {
+    if let Some(folder) = Box::pin(find_folder_with_policy(source)).await {
+        return Error::invalid_request("there is no policy in this folder")
+            .hint(format!("run the command in the folder of `quorate.toml`, after `cd {folder}`"));
     }
 
-    pub(super) async fn find() -> Option<Self> {
-        let Ok(Some(checkout)) = CheckoutFolders::find().await else { return Self::in_current_folder() };
-
-        for folder in (0..=checkout.depth()).map(|levels| "../".repeat(levels)) {
-            let path = Path::new(&folder).join(DEFAULT_POLICY);
-            let comparison = compare_with_default_branch(&path).await.ok().flatten();
-            let later = comparison
-                .filter(|comparison| comparison.outdated.iter().any(|outdated| outdated.later.is_ok()));
-
-            if later.is_some() || !files::is_absent(&path) {
-                return Some(Self { folder, later });
-            }
-        }
-        None
-    }
-
-    fn later_branch(&self) -> Option<&Branch> {
-        self.later.as_ref().filter(|later| !later.is_ambiguous)?.branches.first()
-    }
-
-    fn advise_on_several_branches(&self) -> Option<String> {
-        let later = self.later.as_ref()?;
-        if let Some(advice) = advise_on_ambiguous_branch(later) {
-            return Some(advice);
-        }
-
-        let both = name_diverged_branches(later)?;
-        Some(format!("{both} have different changes to the policy. Merge them, and run the command again"))
-    }
-
-    /// The typed command with the options that name this policy.
-    fn format_request(&self, session: &CommandSession) -> Option<String> {
-        let path = format!("{}{DEFAULT_POLICY}", self.folder);
-        let mut options = Vec::new();
-        if let Some(branch) = self.later_branch() {
-            options.extend(["--policy-ref", branch.commit.as_str()]);
-        }
-        if options.is_empty() || !self.folder.is_empty() {
-            options.extend(["--policy", path.as_str()]);
-        }
-        session.typed.with_options(&options)
-    }
+    let place = source.commit_files().map(|commit| format!(" in {}", commit.describe())).unwrap_or_default();
+    Error::invalid_request(format!("there is no policy{place}")).hint(format!(
+        "add `--policy FILE`, or run the command in the folder of `quorate.toml`. To create a policy:\n{}",
+        format_new_policy_commands(None, session.repository.as_ref())
+    ))
 }
 
-/// The error of a command that would have taken the policy in the current folder.
-pub(super) fn to_missing_policy_error(nearby: Option<&NearbyPolicy>, session: &CommandSession) -> Error {
-    let Some(nearby) = nearby else {
-        return Error::invalid_request("there is no policy").hint(format!(
-            "add `--policy FILE`, or run the command in the folder of `quorate.toml`. To create a policy:\n{}",
-            format_new_policy_commands(None, session.repository.as_ref())
-        ));
-    };
-
-    let hint = match nearby.later_branch() {
-        Some(branch) => append_command(
-            &format!("use the policy of `{}`, with `--policy-ref`", to_printable_line(&branch.short_name)),
-            nearby.format_request(session),
-        ),
-        // With `--policy`, later runs would not compare the file with the default branch.
-        None => format!("run the command in the folder of `quorate.toml`, after `cd {}`", nearby.folder),
-    };
-    Error::invalid_request("there is no policy in this folder")
-        .hint(nearby.advise_on_several_branches().unwrap_or(hint))
+/// The error if the current folder has a policy, and the default branch has none.
+pub(super) fn to_unpushed_policy_error(branch: CommitFiles<'_>, session: &CommandSession) -> Error {
+    let with_file = session.typed.with_options(&["--policy", DEFAULT_POLICY]);
+    Error::invalid_request(format!("the default branch {} has no file `{DEFAULT_POLICY}`", branch.describe()))
+        .hint("commit the policy of this folder, and push it to that branch")
+        .add_hint(append_command("to use the file in this folder instead, name it", with_file))
 }
 
-/// The error of a command that needs an option for its policy. Only the policy of the image's own project can approve the image.
-pub(super) fn to_unnamed_policy_error(nearby: Option<&NearbyPolicy>, session: &CommandSession) -> Error {
+/// The error of a check that needs an option for its policy.
+pub(super) async fn to_unnamed_policy_error(session: &CommandSession) -> Error {
+    let folder = Box::pin(find_folder_with_policy(&PolicySource::Disk)).await;
+    if !has_origin().await {
+        return to_unnamed_file_error(folder.as_deref(), session);
+    }
+
+    let path = folder.filter(|folder| !folder.is_empty()).map(|folder| folder + DEFAULT_POLICY);
+    let path_option = path.iter().flat_map(|path| ["--policy", path]);
+    let options: Vec<&str> = ["--fetch-policy"].into_iter().chain(path_option).collect();
+    let advice = "if `origin` is the repository of the image's project, use the policy of its default branch";
+    Error::invalid_request("`--fetch-policy` or `--policy FILE` must be given")
+        .hint("for the image of another project, get its `quorate.toml`, and name it with `--policy FILE` or QUORATE_POLICY")
+        .add_hint(append_command(advice, session.typed.with_options(&options)))
+}
+
+/// The error of a service, which can only read its policy from a file.
+pub(super) fn to_unnamed_service_policy_error(session: &CommandSession) -> Error {
+    to_unnamed_file_error(files::find_default_policy().map(|_| ""), session)
+}
+
+/// Only the policy of the image's own project can approve the image. `folder` has a policy.
+fn to_unnamed_file_error(folder: Option<&str>, session: &CommandSession) -> Error {
     const ADVICE: &str = "get the project's policy, usually the file `quorate.toml` in its git repository, and name it with \
         `--policy FILE` or QUORATE_POLICY";
     const NOT_LOCAL: &str = "This command does not use a policy from the current folder";
 
-    let branch = nearby.and_then(NearbyPolicy::later_branch);
-    let origin = branch
-        .map_or("this folder".to_owned(), |branch| format!("`{}`", to_printable_line(&branch.short_name)));
-    let hint = match nearby.map(|nearby| nearby.format_request(session)) {
-        Some(Some(command)) => format!("{ADVICE}. {NOT_LOCAL}. If you trust {origin}, run:\n{command}"),
+    let with_file = |folder| session.typed.with_options(&["--policy", &format!("{folder}{DEFAULT_POLICY}")]);
+    let hint = match folder.map(with_file) {
+        Some(Some(command)) => format!("{ADVICE}. {NOT_LOCAL}. If you trust this folder, run:\n{command}"),
         Some(None) => format!("{ADVICE}. {NOT_LOCAL}"),
         None => format!(
             "{ADVICE}.\nOnly if you maintain the project, and it has no policy yet, create one:\n{}",
             format_new_policy_commands(None, session.repository.as_ref())
         ),
     };
-    Error::invalid_request("`--policy FILE` must be given")
-        .hint(nearby.and_then(NearbyPolicy::advise_on_several_branches).unwrap_or(hint))
+    Error::invalid_request("`--policy FILE` must be given").hint(hint)
 }

@@ -65,7 +65,7 @@ const HABITS: &[Habit] = &[
     anywhere(
         &["remove-builder"],
         "delete its `[[builder]]` from the policy. Its votes and dissents then no longer count\n\
-         to preview that, use: quorate status --fetch-policy --new-policy quorate.toml",
+         to preview that, use: quorate status --new-policy quorate.toml",
     ),
     anywhere(&["waive"], "to print a waiver for the policy, use: quorate verify IMAGE --explain-dissent"),
     anywhere(&["--json"], "use `--output json`"),

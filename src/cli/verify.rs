@@ -22,6 +22,7 @@ use quorate_verify::policy::{Policy, Verdict, VerdictOutcome, VerdictPurpose};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
 use super::policy_args::ApprovalArgs;
+use super::policy_request::PolicyUse;
 use super::pushed_tags::MissingIndex;
 use super::session::CommandSession;
 use super::timeouts;
@@ -41,7 +42,7 @@ const PARENT_SEARCH_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
-  quorate verify ghcr.io/acme/app:1.4.2 --policy quorate.toml
+  quorate verify ghcr.io/acme/app:1.4.2 --fetch-policy
   quorate verify ghcr.io/acme/app@sha256:… --policy quorate.toml \\
       --platform amd64 --votes-in offline-bundle
   quorate verify ghcr.io/acme/app@sha256:… --policy quorate.toml \\
@@ -113,7 +114,7 @@ impl CliCommand for VerifyArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.approval.rules.load_given_policy(session).await?;
+        let policy = self.approval.rules.load_given_policy(PolicyUse::Verify, session).await?;
         let source = self.select_source()?;
         let bundles = files::read_bundle_files(&flatten_lists(&self.votes))?;
 
@@ -212,7 +213,7 @@ impl VerifyArgs {
                 &image.reference.repository,
                 &VerdictPurpose::Verify,
             )?,
-            expected_commit: self.approval.expect_commit.0.clone(),
+            expected_commit: self.approval.expected_commit(),
             explain_dissent: self.explain_dissent,
         })
     }

@@ -185,9 +185,8 @@ impl WebhookInstallRequest<'_> {
             Error::invalid_request("the webhook needs a policy")
                 .hint("add `--policy quorate.toml`, or name a cluster file with `[[project]]` in `--cluster`")
         })?;
-        let policy = files::read_policy_and_files(path, |path, bytes| {
-            config_map.0.insert(path.to_owned(), bytes.to_vec());
-        })?;
+        let files::PolicyWithFiles { policy, named_files, .. } = files::read_policy_with_files(path)?;
+        config_map.0.extend(named_files);
         let cluster = self.cluster.map(|file| file.parse_for(&policy)).transpose()?;
 
         let warnings = Vec::from_iter(list_load_warnings(&policy));

@@ -54,7 +54,7 @@ impl AdmissionDecision {
             Self::Met(_) | Self::Exempt(_) => return None,
             Self::Refused(_) => format!(
                 "in the project's checkout, `{}` shows the votes. If that approves the image, the cluster's policy is outdated",
-                PrintedCommand::new("verify", to_full_name(image)).with_option("--policy", "quorate.toml")
+                PrintedCommand::new("verify", to_full_name(image)).with_switch("--fetch-policy")
             ),
             Self::Uncovered => "ask the cluster administrator for a rule or an exemption".to_owned(),
             Self::Undecided(ErrorKind::Request) => "check the name and the tag of the image".to_owned(),

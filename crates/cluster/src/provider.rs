@@ -160,7 +160,7 @@ mod tests {
             { "key": "app:1", "value": format!("app:1@{digest}") },
             { "key": whole, "value": whole },
             { "key": "nginx", "value": "nginx" },
-            { "key": "old:1", "error": "because of; next: in the project's checkout, `quorate verify docker.io/library/old:1 --policy quorate.toml` shows the votes. If that approves the image, the cluster's policy is outdated" },
+            { "key": "old:1", "error": "because of; next: in the project's checkout, `quorate verify docker.io/library/old:1 --fetch-policy` shows the votes. If that approves the image, the cluster's policy is outdated" },
         ]);
         assert_eq!(response["response"]["items"], expected);
     }

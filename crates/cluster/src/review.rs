@@ -463,7 +463,7 @@ mod tests {
             validate_enforcing(&review_json("UPDATE", &stateful_set(replicas, containers), &old))
         };
         let refusal =
-            "bad:2: why\nnext: in the project's checkout, `quorate verify docker.io/library/bad:2 --policy quorate.toml` shows the votes. If that approves the image, the cluster's policy is outdated"
+            "bad:2: why\nnext: in the project's checkout, `quorate verify docker.io/library/bad:2 --fetch-policy` shows the votes. If that approves the image, the cluster's policy is outdated"
                 .to_owned();
         assert_eq!(update(1, &[("a", "bad:2"), ("b", "good:1"), ("c", "auto")]), (Some(refusal.clone()), 0));
         assert!(update(1, &[("a", "down:2")]).0.is_some());
@@ -600,7 +600,7 @@ mod tests {
         let message = refused.refused.as_deref().unwrap();
         assert!(message.starts_with("app:1: the image is approved, but its tag can move"), "{message}");
         assert!(
-            message.ends_with("\nold:1: because of\nnext: in the project's checkout, `quorate verify docker.io/library/old:1 --policy quorate.toml` shows the votes. If that approves the image, the cluster's policy is outdated"),
+            message.ends_with("\nold:1: because of\nnext: in the project's checkout, `quorate verify docker.io/library/old:1 --fetch-policy` shows the votes. If that approves the image, the cluster's policy is outdated"),
             "{message}"
         );
         assert_eq!(refused.to_review_json("u1")["response"]["allowed"], false);

@@ -16,14 +16,21 @@ const MAX_LISTING_BYTES: usize = 16 << 20;
 /// The pause before each further attempt.
 const RETRY_PAUSES: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(2), Duration::from_secs(4)];
 /// Git has one exit code for all failures. After these messages, further attempts can get the account or this machine blocked.
-const LOGIN_FAILURES: [&str; 6] = [
+const LOGIN_FAILURES: [&str; 11] = [
     "Authentication failed",
+    "could not be found or you don't have permission",
     "could not read Password",
     "could not read Username",
     "Host key verification failed",
     "Permission denied",
     "Repository not found",
+    "returned error: 401",
+    "returned error: 403",
+    "unable to get password",
+    "/' not found",
 ];
+/// The words of curl differ with its library for TLS.
+const CERTIFICATE_FAILURES: [&str; 2] = ["certificate", "CA cert"];
 
 /// The answer of a git repository.
 pub struct GitListing {
@@ -62,19 +69,20 @@ pub(crate) fn is_login_failure(messages: &str) -> bool {
     LOGIN_FAILURES.iter().any(|failure| messages.contains(failure))
 }
 
-/// The output of a request that also starts no program to ask for a login.
+pub(crate) fn is_certificate_failure(messages: &str) -> bool {
+    CERTIFICATE_FAILURES.iter().any(|failure| messages.contains(failure))
+}
+
+/// The output of a request that asks the user nothing. `GIT_ASKPASS` stays, because Jenkins passes a login through it.
 pub(crate) async fn run_with_remote(git: &mut Command, time_limit: Duration) -> Result<String, Error> {
-    git.env("GIT_ASKPASS", "")
-        .env("GCM_INTERACTIVE", "never")
-        .env("SSH_ASKPASS_REQUIRE", "force")
-        .env("SSH_ASKPASS", "false");
+    git.env("GCM_INTERACTIVE", "never").env("SSH_ASKPASS_REQUIRE", "force").env("SSH_ASKPASS", "false");
 
     // The end of git does not end `git remote-http`.
     match ProgramRun::new(git, time_limit).in_own_group().capture_output(MAX_LISTING_BYTES).await {
         Ok(output) => check_success(&output),
-        Err(error @ ProgramError::Timeout(_)) => {
-            Err(Error::undecided(format!("`git` {error}")).into_awaitable())
-        }
+        Err(error @ ProgramError::Timeout(_)) => Err(Error::undecided(format!("`git` {error}"))
+            .hint("if the connection is slow, raise `--timeout`")
+            .into_awaitable()),
         Err(error) => Err(Error::undecided(format!("`git` {error}"))),
     }
 }
@@ -87,7 +95,9 @@ fn check_success(output: &Output) -> Result<String, Error> {
 
     let messages = describe_messages(&String::from_utf8_lossy(&output.stderr));
     let error = Error::undecided(format!("`git` failed: {messages}"));
-    Err(if is_login_failure(&messages) { error } else { error.into_awaitable() })
+    let is_lasting =
+        is_login_failure(&messages) || is_certificate_failure(&messages) || messages.contains("dumb http");
+    Err(if is_lasting { error } else { error.into_awaitable() })
 }
 
 /// Over HTTP, git also takes a web page without line breaks for an empty repository.

@@ -12,6 +12,7 @@ pub mod git_remote;
 pub mod interrupt;
 pub mod messages;
 pub mod open_files;
+pub mod policy_source;
 pub mod process;
 pub mod program_messages;
 pub mod progress;

@@ -87,8 +87,6 @@ pub struct UserOptions {
     options: Vec<CommandOption>,
     /// The options that only `verify` and `audit` get.
     for_checks: Vec<CommandOption>,
-    /// The policy that the running command has found in the current folder, if each command is to name it.
-    local_policy: Option<String>,
     /// The values of `--release-log-key`, for a repository that has a release log.
     log_keys: Vec<String>,
     /// Whether a subcommand has an option.
@@ -103,18 +101,18 @@ impl Default for UserOptions {
 
 impl UserOptions {
     pub fn new(options: Vec<CommandOption>, is_accepted: fn(&str, &str) -> bool) -> Self {
-        Self {
-            options,
-            for_checks: Vec::new(),
-            local_policy: None,
-            log_keys: vec![KEY_PLACEHOLDER.to_owned()],
-            is_accepted,
-        }
+        Self { options, for_checks: Vec::new(), log_keys: vec![KEY_PLACEHOLDER.to_owned()], is_accepted }
     }
 
     /// Adds an option that only `verify` and `audit` get.
     pub fn with_option_for_checks(mut self, name: &'static str, value: String) -> Self {
         self.for_checks.push(CommandOption { name, value: Some(value) });
+        self
+    }
+
+    /// Adds a switch that only `verify` and `audit` get.
+    pub fn with_switch_for_checks(mut self, name: &'static str) -> Self {
+        self.for_checks.push(CommandOption { name, value: None });
         self
     }
 
@@ -127,24 +125,15 @@ impl UserOptions {
         &self.log_keys
     }
 
-    /// Names the policy in the current folder, before the typed options.
-    pub fn with_local_policy(mut self, path: String) -> Self {
-        self.for_checks.retain(|option| option.name != "--policy");
-        Self { local_policy: Some(path), ..self }
-    }
-
     /// Adds each option that the subcommand accepts, unless the command has its own value for it.
     pub fn complete(&self, mut command: PrintedCommand) -> PrintedCommand {
-        let local_policy =
-            self.local_policy.clone().map(|path| CommandOption { name: "--policy", value: Some(path) });
-
         let is_missing = |option: &&CommandOption| {
             command.options.iter().all(|own| own.name != option.name)
                 && (self.is_accepted)(command.subcommand, option.name)
         };
         let for_checks = self.for_checks.iter().filter(|_| matches!(command.subcommand, "verify" | "audit"));
         let missing: Vec<CommandOption> =
-            for_checks.chain(&local_policy).chain(&self.options).filter(is_missing).cloned().collect();
+            for_checks.chain(&self.options).filter(is_missing).cloned().collect();
 
         command.options.extend(missing);
         command
@@ -187,7 +176,7 @@ mod tests {
         let typed = [("--tls", "a"), ("--tls", "b"), ("--quorum", "2"), ("--votes-from", "c")];
         let typed = typed.map(|(name, value)| CommandOption { name, value: Some(value.to_owned()) });
         let options = UserOptions::new(typed.into(), |_, name| name != "--votes-from")
-            .with_local_policy("quorate.toml".to_owned());
+            .with_option_for_checks("--policy", "quorate.toml".to_owned());
 
         assert_eq!(
             options.format(PrintedCommand::new("verify", "app:1").with_option("--quorum", 3)),

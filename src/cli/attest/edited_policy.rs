@@ -56,11 +56,10 @@ fn format_commands(policy: &Path, folder: &Path, session: &CommandSession) -> Op
 
 /// The policy, and the files and folders next to it that have its keys. `None` if it names a file above its own folder.
 fn list_paths_to_copy(policy: &Path) -> Option<BTreeSet<PathBuf>> {
-    let mut named = Vec::new();
-    files::read_policy_and_files(policy, |name, _| named.push(PathBuf::from(name))).ok()?;
+    let named = files::read_policy_with_files(policy).ok()?.named_files;
 
     let mut paths = BTreeSet::from([policy.to_owned()]);
-    for file in named.iter().filter(|file| file.is_relative()) {
+    for file in named.keys().map(Path::new).filter(|file| file.is_relative()) {
         let first = file.components().find(|part| *part != Component::CurDir);
         let Some(Component::Normal(first)) = first else { return None };
         paths.insert(policy.with_file_name(first));

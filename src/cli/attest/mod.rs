@@ -13,6 +13,7 @@ use quorate_clients::sigstore::signer::KeySource;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_report::attest::{self as report, AttestOutcome};
 use quorate_system::files::find_default_policy;
+use quorate_system::policy_source::PolicySource;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Reference, Repository, Slot};
@@ -23,9 +24,9 @@ use super::build_args::BuildArgs;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::option_files::{format_path, read_option_file, read_public_key};
-use super::outdated_policy::warn_of_outdated_policy;
-use super::policy_args::read_local_policy;
+use super::policy_args::note_local_policy;
 use super::policy_ref::{DEFAULT_POLICY, PolicyRefArg};
+use super::policy_request::{CurrentPolicy, PolicyRequest, PolicyUse};
 use super::session::CommandSession;
 use super::signer_setup::SignerSetup;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
@@ -103,7 +104,9 @@ pub(super) struct AttestArgs {
     public_key: Option<PathBuf>,
     /// Policy file [default: quorate.toml]
     ///
-    /// It is optional. It sets the default of `--transparency`, and `attest` warns if it does not count the vote. With `--votes`, a builder of the policy must have signed it.
+    /// Without an option for the policy, `attest` reads that file from the default branch of `origin`. The policy is optional.
+    /// It sets the default of `--transparency`, and `attest` warns if it does not count the vote. With `--votes`, a builder of
+    /// the policy must have signed it.
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -132,7 +135,7 @@ pub(super) struct AttestArgs {
 impl CliCommand for AttestArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "attest",
-        &["image", "result", "digests", "key", "policy", "fetch_policy", "builder", "target", "transparency"],
+        &["image", "result", "digests", "key", "policy", "builder", "target", "transparency"],
     )
     .with_rare_options(&[
         "slot",
@@ -174,17 +177,10 @@ impl CliCommand for AttestArgs {
                 ],
             }
         } else {
-            let policy = self.read_optional_policy(session).await?;
-            let signed =
-                Box::pin(self.sign_votes(&registry, vote_repository, policy.as_ref(), session)).await;
+            self.announce_access(&registry, vote_repository)?;
+            let policy = Box::pin(self.read_optional_policy(&registry, session)).await?;
 
-            // The policy of a git tag is usually good enough for a vote. But a later key or waiver can explain a problem.
-            let is_signed = signed.as_ref().is_ok_and(|reports| !reports.iter().any(has_failed));
-            if !is_signed || session.has_held_warnings() {
-                warn_of_outdated_policy(self.is_policy_named(), session).await;
-            }
-
-            match signed {
+            match Box::pin(self.sign_votes(&registry, vote_repository, policy.as_ref(), session)).await {
                 Ok(reports) => reports,
                 Err(error) => {
                     let error = self.advise_on_edited_policy(error, session).await;
@@ -255,12 +251,11 @@ impl AttestArgs {
             None => None,
         };
 
-        self.announce_access(registry, vote_repository)?;
         let signing = signer.to_signing_context(&service);
         let context = VoteContext { registry, signing, policy, policy_trusts: policy_trusts.as_ref() };
         let options = self.to_attest_options(vote_repository);
         let own = options.read_own_builds(context, session).await?;
-        let found_policy = policy.filter(|_| !self.is_policy_named()).and_then(|_| find_default_policy());
+        let found_policy = policy.and_then(|_| self.find_local_policy(session));
         self.build.print_derived_values(&own.builds, found_policy.as_deref(), session.printer);
 
         let load_trusts =
@@ -307,18 +302,32 @@ impl AttestArgs {
         }
     }
 
-    fn is_policy_named(&self) -> bool {
-        self.policy.is_some() || self.policy_ref.is_given()
+    fn to_policy_request(&self) -> PolicyRequest<'_> {
+        self.policy_ref.to_request(self.policy.as_deref(), PolicyUse::Other)
+    }
+
+    /// The file in the current folder, if the run has taken it without an option.
+    fn find_local_policy(&self, session: &CommandSession) -> Option<PathBuf> {
+        find_default_policy().filter(|_| self.policy.is_none() && !session.has_policy_of_commit())
     }
 
     /// `--policy-ref` must work: it is given for a waiver or a new key, and a signature cannot be taken back.
-    async fn read_optional_policy(&self, session: &CommandSession) -> Result<Option<Policy>, Error> {
-        if self.policy_ref.is_given() {
-            return self.policy_ref.read_named_policy(self.policy.as_deref(), session).await;
+    async fn read_optional_policy(
+        &self,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Result<Option<Policy>, Error> {
+        let early_login = Some((registry, &self.image.repository));
+        match (PolicyRequest { early_login, ..self.to_policy_request() }).find_current(session).await {
+            Ok(CurrentPolicy::Found(read)) => Ok(Some(read.policy)),
+            Ok(CurrentPolicy::Missing(_)) => Ok(None),
+            Ok(CurrentPolicy::Unpushed(error)) => Err(error),
+            Err(error) if self.policy_ref.is_given() => Err(error),
+            Err(error) => {
+                session.use_policy_source(PolicySource::Disk);
+                self.continue_without_policy(error, session)
+            }
         }
-
-        let Some(path) = self.policy.clone().or_else(find_default_policy) else { return Ok(None) };
-        session.read_policy(&path).map(Some).or_else(|error| self.continue_without_policy(error, session))
     }
 
     /// A builder can vote without its policy. But that policy may keep votes out of the public log, so the options must then
@@ -346,14 +355,16 @@ impl AttestArgs {
         vote_repository: &Repository,
         session: &CommandSession,
     ) -> Result<Vec<AttestOutcome>, Error> {
-        let policy = match self.policy_ref.read_named_policy(self.policy.as_deref(), session).await? {
-            None => read_local_policy(session)?,
-            named => named,
+        let policy = match Box::pin(self.to_policy_request().find_current(session)).await? {
+            CurrentPolicy::Missing(_) => {
+                return Err(Error::invalid_request("the signers of the offline bundle are not known")
+                    .hint("add `--policy FILE`"));
+            }
+            current => current.require()?.policy,
         };
-        let policy = policy.ok_or_else(|| {
-            Error::invalid_request("the signers of the offline bundle are not known")
-                .hint("add `--policy FILE`")
-        })?;
+        if let Some(path) = self.find_local_policy(session) {
+            note_local_policy(&path, session);
+        }
         let trusts = self.trust.load_policy_trusts(&policy, registry, session).await?;
 
         self.announce_access(registry, vote_repository)?;

@@ -1,80 +1,115 @@
-//! `--fetch-policy` with `--wait`: notices that the branch of the policy has moved (invariant 9).
+//! Notices that the branch of a fetched policy has changed it during a promotion (invariant 9).
 
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_system::ci::remote_branch::FetchedCommit;
 use quorate_system::clock;
-use quorate_system::sync::lock;
+use quorate_system::policy_source::FetchedCommit;
 use quorate_types::error::Error;
+use tokio::sync::Mutex;
 
-use super::{PromotionEarlyEnd, PromotionRun};
+use super::{PromotionEarlyEnd, PromotionRun, to_changed_policy_error};
 
-/// A waiting promotion asks for the branch after this time.
+/// A promotion asks for the branch again after this time, also without a pause.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 /// The branch from which a promotion has its policy.
 pub(crate) struct FollowedBranch<'a> {
     fetched: &'a FetchedCommit,
+    /// Parallel writes share one request, because they wait for this lock.
     last_answer: Mutex<BranchAnswer>,
+    /// Whether the promotion itself has paused since that answer.
+    has_paused: AtomicBool,
+    has_changed: AtomicBool,
 }
 
-/// The last time at which the remote named the fetched commit.
+/// The last time at which the branch had the fetched policy.
 struct BranchAnswer {
     time: Instant,
-    is_before_pause: bool,
+    /// How often the registry client had paused by then.
+    client_pauses: u64,
 }
 
-impl BranchAnswer {
-    fn now() -> Self {
-        Self { time: clock::monotonic_now(), is_before_pause: false }
-    }
-
-    fn is_old(&self) -> bool {
-        clock::age_of(self.time) >= ASK_AGAIN_AFTER
-    }
+/// When a promotion asks for the branch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AskAfter {
+    Minute,
+    MinuteOrPause,
 }
 
 impl<'a> FollowedBranch<'a> {
     /// For a commit that has just been fetched.
     pub(crate) fn new(fetched: &'a FetchedCommit) -> Self {
-        Self { fetched, last_answer: Mutex::new(BranchAnswer::now()) }
+        Self {
+            fetched,
+            last_answer: Mutex::new(BranchAnswer { time: clock::monotonic_now(), client_pauses: 0 }),
+            has_paused: AtomicBool::new(false),
+            has_changed: AtomicBool::new(false),
+        }
+    }
+
+    fn has_changed(&self) -> bool {
+        self.has_changed.load(Ordering::Relaxed)
     }
 }
 
 impl PromotionRun<'_> {
+    /// Records a step that may have taken long, such as a wait for votes or a signature.
     pub(super) fn record_pause(&self) {
         if let Some(branch) = self.followed_branch {
-            lock(&branch.last_answer).is_before_pause = true;
+            branch.has_paused.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// Whether the branch is known to have another policy.
+    pub(super) fn is_policy_outdated(&self) -> bool {
+        self.followed_branch.is_some_and(FollowedBranch::has_changed)
     }
 
     /// Asks for the branch once a minute, so that a run does not wait in vain under a former policy.
     pub(super) async fn watch_policy(&self) -> Result<(), PromotionEarlyEnd> {
-        self.check_branch_if(BranchAnswer::is_old).await
+        self.end_if_outdated(self.check_branch(AskAfter::Minute).await)
     }
 
-    /// Asks for the branch after any wait. Each write and each final refusal follow this step.
+    /// Asks for the branch after any pause. Each signature, each copy and each final refusal follow this step.
     pub(super) async fn confirm_policy(&self) -> Result<(), PromotionEarlyEnd> {
-        // The client waits for a short outage itself, within an attempt.
-        let has_client_paused = self.context.registry.has_paused();
-        self.check_branch_if(|answer| answer.is_before_pause || answer.is_old() || has_client_paused).await
+        self.end_if_outdated(self.check_branch(AskAfter::MinuteOrPause).await)
     }
 
-    async fn check_branch_if(&self, is_due: impl Fn(&BranchAnswer) -> bool) -> Result<(), PromotionEarlyEnd> {
-        let followed = self.followed_branch.filter(|_| self.request.wait.is_some());
-        let Some(branch) = followed.filter(|branch| is_due(&lock(&branch.last_answer))) else {
-            return Ok(());
-        };
+    /// Like [`Self::confirm_policy`], before each attempt to write a tag. Returns whether it has asked the remote.
+    pub(super) async fn confirm_policy_for_write(&self) -> Result<bool, Error> {
+        self.check_branch(AskAfter::MinuteOrPause).await
+    }
 
-        let request = Box::pin(branch.fetched.source.find_last_commit());
-        let answer = self.request.interrupt.run_with_grace_period(Duration::ZERO, request).await;
-        let commit = answer.ok_or_else(|| Error::interrupted("interrupted"))??;
-        if commit != branch.fetched.commit {
-            return Err(PromotionEarlyEnd::BranchMoved);
+    fn end_if_outdated(&self, check: Result<bool, Error>) -> Result<(), PromotionEarlyEnd> {
+        if self.is_policy_outdated() { Err(PromotionEarlyEnd::PolicyChanged) } else { Ok(check.map(drop)?) }
+    }
+
+    async fn check_branch(&self, ask_after: AskAfter) -> Result<bool, Error> {
+        let Some(branch) = self.followed_branch else { return Ok(false) };
+        let mut last_answer = branch.last_answer.lock().await;
+        if branch.has_changed() {
+            return Err(to_changed_policy_error());
         }
 
-        *lock(&branch.last_answer) = BranchAnswer::now();
-        Ok(())
+        // The client waits for a short outage or a rate limit itself, within a request.
+        let client_pauses = self.context.registry.count_pauses();
+        let has_paused =
+            branch.has_paused.load(Ordering::Relaxed) || client_pauses != last_answer.client_pauses;
+        let is_old = clock::age_of(last_answer.time) >= ASK_AGAIN_AFTER;
+        if !(is_old || has_paused && ask_after == AskAfter::MinuteOrPause) {
+            return Ok(false);
+        }
+
+        let request = Box::pin(branch.fetched.has_later_change());
+        let answer = self.request.interrupt.run_with_grace_period(Duration::ZERO, request).await;
+        if answer.ok_or_else(|| Error::interrupted("interrupted"))?? {
+            branch.has_changed.store(true, Ordering::Relaxed);
+            return Err(to_changed_policy_error());
+        }
+
+        branch.has_paused.store(false, Ordering::Relaxed);
+        *last_answer = BranchAnswer { time: clock::monotonic_now(), client_pauses };
+        Ok(true)
     }
 }

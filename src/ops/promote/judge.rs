@@ -110,8 +110,9 @@ impl PromotionRun<'_> {
                 Either::Left((judgement, presence)) => (judgement?, Either::Left(presence)),
                 Either::Right((present, judgement)) => (judgement.await?, Either::Right(ready(present))),
             };
-        let Some(approval) = judgement.judged.verdict.approval() else { return Ok((judgement, None)) };
-        Box::pin(self.check_plan_before_copy(approval, &judgement.judged.gathered)).await?;
+        if judgement.judged.verdict.approval().is_none() {
+            return Ok((judgement, None));
+        }
         self.confirm_policy().await?;
 
         journal.append_step("copying", json!({ "from": self.request.image.repository.to_string() }))?;

@@ -9,8 +9,7 @@
 //! | `other_versions` | notes about further versions with the same images |
 //! | `current_tags`, `newer_release` | the reads that the planner asks for: the images under the tags, and newer releases |
 //! | `blocked_image` | an image under a tag that the registry refuses to serve |
-//! | `later_policy` | the objections of the default branch, if the policy is outdated |
-//! | `followed_branch` | notices a new commit on the branch of `--fetch-policy` |
+//! | `followed_branch` | notices that the branch of a fetched policy has changed it |
 //! | `progress` | the state that outlasts an attempt, and a change of the policy |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
 //! | `tag_state` | the state of one tag, from its planned step to its report |
@@ -28,7 +27,6 @@ mod copy;
 mod current_tags;
 mod followed_branch;
 mod judge;
-mod later_policy;
 mod newer_release;
 mod other_versions;
 mod preview;
@@ -43,12 +41,12 @@ mod untag;
 mod wait;
 mod warnings;
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 pub(crate) use advice::PromotionAdvisor;
 pub(crate) use blocked_image::BlockedTags;
 pub(crate) use followed_branch::FollowedBranch;
-pub(crate) use later_policy::LaterPolicy;
 pub(crate) use preview::{PromoteArguments, preview_promotion};
 pub(crate) use progress::PromotionProgress;
 use quorate_clients::registry::{RawManifest, Registry};
@@ -56,7 +54,7 @@ use quorate_report::promote::{PromoteReport, PromotionOutcome};
 use quorate_system::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
-use quorate_types::oci::Tag;
+use quorate_types::oci::{Digest, Tag};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
@@ -83,6 +81,8 @@ struct PromotionRun<'a> {
     named_tags: Vec<(Tag, TagKind)>,
     copy_totals: &'a Mutex<copy::CopyTotals>,
     followed_branch: Option<&'a FollowedBranch<'a>>,
+    /// The images that the registry has served after their tags were written.
+    served_images: Mutex<BTreeSet<Digest>>,
     messages: &'a (dyn Messages + Sync),
 }
 
@@ -99,8 +99,8 @@ enum PromotionEarlyEnd {
     Undecided(Error),
     /// The report has the refusal or the failure.
     Reported(Box<PromoteReport>),
-    /// The branch of the policy has a new commit.
-    BranchMoved,
+    /// The branch of the policy has changed it.
+    PolicyChanged,
 }
 
 impl From<Error> for PromotionEarlyEnd {
@@ -109,20 +109,17 @@ impl From<Error> for PromotionEarlyEnd {
     }
 }
 
-/// Promotes the image. A release does not count for a tag whose ceiling it exceeds.
+/// Promotes the image. If the branch of the policy changes it, the promotion ends.
 ///
 /// # Errors
 /// If no decision was reached. Failures after the decision are in the report.
-pub(crate) async fn promote_below_ceilings(
+pub(crate) async fn promote_under_one_policy(
     registry: &Registry,
-    policy: &Policy,
-    trusts: &NamedTrusts,
+    policy: PromotionPolicy<'_>,
     request: &PromoteRequest<'_>,
-    ceilings: &TagCeilings,
     messages: &(dyn Messages + Sync),
 ) -> Result<PromoteReport, Error> {
     let progress = &mut PromotionProgress::new(request.wait, request.interrupt, messages);
-    let policy = PromotionPolicy { policy, trusts, ceilings, followed_branch: None };
     continue_promotion(registry, policy, request, progress, messages)
         .await?
         .ok_or_else(to_changed_policy_error)
@@ -133,12 +130,13 @@ pub(crate) async fn promote_below_ceilings(
 pub(crate) struct PromotionPolicy<'a> {
     pub(crate) policy: &'a Policy,
     pub(crate) trusts: &'a NamedTrusts,
+    /// A release does not count for a tag whose ceiling it exceeds.
     pub(crate) ceilings: &'a TagCeilings,
-    /// The branch of `--fetch-policy`.
+    /// The branch of a fetched policy.
     pub(crate) followed_branch: Option<&'a FollowedBranch<'a>>,
 }
 
-/// Begins or continues a promotion under one policy. Returns `None` if its branch has moved: the caller then continues with
+/// Begins or continues a promotion under one policy. Returns `None` if its branch has changed it: the caller then continues with
 /// the new policy.
 ///
 /// # Errors
@@ -170,11 +168,11 @@ pub(crate) async fn continue_promotion(
         Ok(report) => Ok(Some(progress.end_with_report(report))),
         Err(PromotionEarlyEnd::Reported(report)) => Ok(Some(progress.end_with_report(*report))),
         Err(PromotionEarlyEnd::Undecided(error)) => progress.end_with_error(error).map(Some),
-        Err(PromotionEarlyEnd::BranchMoved) => Ok(None),
+        Err(PromotionEarlyEnd::PolicyChanged) => Ok(None),
     }
 }
 
-/// For a caller that follows no branch, and so cannot read the policy again.
+/// For a caller that does not read the policy again.
 fn to_changed_policy_error() -> Error {
     Error::undecided("the policy has changed").hint("run the same command again")
 }
@@ -201,6 +199,7 @@ impl<'a> PromotionRun<'a> {
             commit_hints: request.commit_hints(),
             copy_totals,
             followed_branch: None,
+            served_images: Mutex::default(),
             messages,
         })
     }
@@ -240,6 +239,11 @@ impl<'a> PromotionRun<'a> {
             match Box::pin(attempt).await.map(Box::new) {
                 Ok(report) | Err(PromotionEarlyEnd::Reported(report)) => {
                     let mut report = report.merge_earlier_attempt(earlier.take());
+                    if self.is_policy_outdated() {
+                        *earlier = Some(report);
+                        return Err(PromotionEarlyEnd::PolicyChanged);
+                    }
+
                     self.note_taken_version(&mut report.verdict, &mut version_tags).await;
                     if wait.pause_after_report(&report).await {
                         *earlier = Some(report);

@@ -77,7 +77,6 @@ impl PromoteArguments {
             journal: None,
             untag: Vec::new(),
             dry_run: true,
-            later_policy: None,
             user_options: UserOptions::default(),
             interrupt,
         }
@@ -112,6 +111,6 @@ pub(crate) async fn preview_promotion(
         Ok(report) => Ok(report),
         Err(PromotionEarlyEnd::Reported(report)) => Ok(*report),
         Err(PromotionEarlyEnd::Undecided(error)) => Err(error),
-        Err(PromotionEarlyEnd::BranchMoved) => Err(to_changed_policy_error()),
+        Err(PromotionEarlyEnd::PolicyChanged) => Err(to_changed_policy_error()),
     }
 }

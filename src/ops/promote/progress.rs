@@ -40,10 +40,6 @@ impl<'a> PromotionProgress<'a> {
         }
     }
 
-    pub(crate) fn has_waited_for_votes(&self) -> bool {
-        self.wait.has_waited_for_votes()
-    }
-
     /// Pauses if the error can pass by itself. Returns whether another attempt follows.
     pub(crate) async fn pause_after_error(&mut self, error: &Error) -> bool {
         self.wait.pause_after_error(error).await

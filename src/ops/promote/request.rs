@@ -20,7 +20,6 @@ use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use quorate_verify::policy::{Approval, Policy, RequiredQuorum, TagKind};
 
-use super::LaterPolicy;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::RecordSigner;
 
@@ -70,8 +69,6 @@ pub(crate) struct PromoteRequest<'a> {
     pub(crate) untag: Vec<CandidateTag>,
     /// Whether to write nothing.
     pub(crate) dry_run: bool,
-    /// The policy of the default branch, if the policy of the promotion is outdated.
-    pub(crate) later_policy: Option<&'a LaterPolicy>,
     /// The options that the commands in hints need.
     pub(crate) user_options: UserOptions,
     /// The signal to stop early.

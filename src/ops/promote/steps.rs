@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_judge::image_parts::GatheredImage;
+use futures_util::future::{Either, join, ready, select};
 use quorate_report::promote::{PromoteReport, PromotionRecordOutcome};
 use quorate_system::files::journal::Journal;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Tag};
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::plan::newest_release::SearchRequest;
-use quorate_verify::policy::{Approval, Refusal, TagSearchScope, Verdict};
+use quorate_verify::policy::{Refusal, TagSearchScope, Verdict};
 use serde_json::{Value, json};
 
 use super::current_tags::PlannedTags;
@@ -162,37 +162,12 @@ impl PromotionState {
 }
 
 impl PromotionRun<'_> {
-    /// The copy of `--to` is the first write, and usually precedes the plan. Under an outdated policy, the tags are planned
-    /// before it too.
-    pub(super) async fn check_plan_before_copy(
-        &self,
-        approval: &Approval,
-        gathered: &GatheredImage,
-    ) -> Result<(), Error> {
-        if self.request.later_policy.is_none() {
-            return Ok(());
-        }
-
-        let (candidate, evidence) = (gathered.candidate.clone(), gathered.evidence.clone());
-        let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate, evidence });
-        // Many registries deny reads of a repository before its first copy. The plan after the copy is checked in any case.
-        let Ok(tags) = self.read_and_plan_tags(&image, None).await else { return Ok(()) };
-        self.check_plan(&TagWritePlan::new(&image, tags))
-    }
-
-    /// A refused plan writes nothing, so it keeps its own reason.
-    fn check_plan(&self, plan: &TagWritePlan) -> Result<(), Error> {
-        if plan.is_refused { Ok(()) } else { self.check_with_later_policy(&plan.writes) }
-    }
-
     /// Signs the record, and ensures that the release logs contain the release. Both precede any tag move.
     pub(super) async fn record_release(
         &self,
         PlannedPromotion(mut state): PlannedPromotion,
         journal: &mut Journal,
     ) -> Result<RecordedPromotion, PromotionEarlyEnd> {
-        self.check_plan(&state.plan)?;
-
         let recorded = async {
             let promoted = state.release.image.clone();
             state.release.report.record = Box::pin(self.sign_record(&promoted, journal)).await?;
@@ -224,9 +199,28 @@ impl PromotionRun<'_> {
         WrittenPromotion(mut state, result): WrittenPromotion,
         journal: &mut Journal,
     ) -> Result<ConfirmedPromotion, PromotionEarlyEnd> {
+        // The reads that follow only need the writes, so they run during the read-back.
+        let has_written = matches!(result, TagWriteOutcome::Done);
+        let lists_tags = has_written && self.may_have_replaced_newer_release(&state.plan);
+        let is_checked = has_written && state.plan.writes.iter().any(TagWrite::was_tried);
+        let promoted = state.release.image.clone();
+        let later_reads =
+            Box::pin(join(async { if lists_tags { Some(self.list_tags().await) } else { None } }, async {
+                if is_checked {
+                    self.check_is_served_early(&promoted.candidate).await;
+                }
+            }));
+
         let confirmed = async {
-            self.confirm_writes(&mut state.plan, result, journal).await?;
-            Box::pin(self.yield_to_newer_releases(&mut state, journal)).await
+            let read_back = Box::pin(self.confirm_writes(&mut state.plan, result, journal));
+            let (read_back, later_reads) = match select(read_back, later_reads).await {
+                Either::Left((read_back, later_reads)) => (read_back, Either::Left(later_reads)),
+                Either::Right((answers, read_back)) => (read_back.await, Either::Right(ready(answers))),
+            };
+            read_back?;
+
+            let Some(listed_now) = later_reads.await.0 else { return Ok(()) };
+            Box::pin(self.yield_to_newer_releases(&mut state, listed_now, journal)).await
         };
         let confirmed = confirmed.await;
         state.continue_after(confirmed).map(ConfirmedPromotion)
@@ -266,6 +260,7 @@ impl PromotionRun<'_> {
             self.messages,
         )
         .await?;
+        self.record_pause();
         journal.append_step("recorded", signed.to_json())?;
         Ok(Some(signed))
     }
@@ -324,6 +319,7 @@ impl PromotionRun<'_> {
             dry_run: request.dry_run,
         };
         let (logged, checked) = Box::pin(ensure_release_logged(&context, &log_request)).await?;
+        self.record_pause();
         let warnings = self.warn_of_unprotected_tags(verdict.digest, &logged.unprotected_tags);
         release.report.logged_releases = logged.entries;
         release.report.risks.extend(logged.warnings.into_iter().chain(warnings));
@@ -332,7 +328,6 @@ impl PromotionRun<'_> {
         if !request.dry_run && !request.allow_rollback {
             let tags = Box::pin(self.read_and_plan_tags(&image, None)).await?;
             *plan = TagWritePlan::new(&image, tags);
-            self.check_plan(plan)?;
         }
         plan.checked_releases.extend(checked);
         Ok(())
@@ -352,22 +347,26 @@ impl PromotionRun<'_> {
         journaled
     }
 
+    fn may_have_replaced_newer_release(&self, plan: &TagWritePlan) -> bool {
+        plan.listed_tags.is_some()
+            && !self.request.allow_rollback
+            && plan.writes.iter().any(TagWrite::can_lose_to_higher_version)
+    }
+
     /// Registries cannot compare and swap, so a write may have replaced a newer release that another job promoted at the
     /// same time. That job has created a version tag first, which the list now shows.
     async fn yield_to_newer_releases(
         &self,
         PromotionState { release, plan }: &mut PromotionState,
+        listed_now: RepositoryTagList,
         journal: &mut Journal,
     ) -> Result<(), Error> {
         let Some(listed) = &plan.listed_tags else { return Ok(()) };
         if self.request.interrupt.is_interrupted() {
             return Ok(());
         }
-        if self.request.allow_rollback || !plan.writes.iter().any(TagWrite::can_lose_to_higher_version) {
-            return Ok(());
-        }
 
-        let new_tags = match self.list_tags().await {
+        let new_tags = match listed_now {
             RepositoryTagList::Read(listed_now) => {
                 release.report.risks.extend(plan.describe_outdated_list(&listed_now));
                 RepositoryTagList::Read(&listed_now - listed)
@@ -409,7 +408,6 @@ impl PromotionRun<'_> {
         Box::pin(self.sign_record(&newer.image, journal)).await?;
 
         let mut plan = TagWritePlan::new(&newer.image, self.plan_tag_for_newest(&newer.image, tag).await?);
-        self.check_plan(&plan)?;
         let checked = std::slice::from_ref(&newer.checked);
         let result = self.tag_writer(checked).write_due_tags(&mut plan.writes, journal).await;
         self.confirm_writes(&mut plan, result, journal).await?;
@@ -447,6 +445,6 @@ impl PromotionRun<'_> {
     fn tag_writer<'w>(&'w self, checked_releases: &'w [CheckedRelease]) -> TagWriter<'w> {
         let interrupt = self.request.interrupt;
         let dry_run = self.request.dry_run;
-        TagWriter { registry: self.step_context().registry, interrupt, dry_run, checked_releases }
+        TagWriter { run: self, registry: self.step_context().registry, interrupt, dry_run, checked_releases }
     }
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 use quorate_clients::registry::tag_writer::{self, ChangedTag, ReleaseTagWrite, RollbackResult, TagRollback};
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_report::promote::{TagAction, TagReport, UnapprovedImage};
-use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_types::reason::Reason;
@@ -15,9 +14,9 @@ use quorate_verify::policy::plan::moves::{CurrentTagTarget, TagMove};
 use quorate_verify::policy::plan::{CurrentTag, TagStep};
 use quorate_verify::policy::{Refusal, TagKind};
 
-use super::ApprovedImage;
 use super::current_tags::ImageUnderTag;
 use super::newer_release::NewerRelease;
+use super::{ApprovedImage, PromotionRun};
 
 /// Pauses between reads of a written tag that still names the old image: 6 s in all.
 const READ_BACK_PAUSES: [Duration; 4] =
@@ -225,8 +224,9 @@ impl TagWrite {
         &mut self,
         registry: &Registry,
         checked: &[CheckedRelease],
-        interrupt: &Interrupt,
+        run: &PromotionRun<'_>,
     ) -> Result<(), Error> {
+        let interrupt = run.request.interrupt;
         if interrupt.is_interrupted() {
             return Err(tag_write_interrupted_error());
         }
@@ -247,6 +247,7 @@ impl TagWrite {
             image: candidate,
             tag: self.tag(),
             before: self.old_digest(),
+            confirm_policy: &|| Box::pin(run.confirm_policy_for_write()),
         };
         if let Err(error) = tag_writer::write_release_tag(registry, write, interrupt).await {
             return Err(match error.find_cause() {

@@ -11,8 +11,8 @@ use quorate_system::interrupt::Interrupt;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::checked_release::CheckedRelease;
 
-use super::ApprovedImage;
 use super::tag_state::{ReadBackAfter, TagWrite, tag_write_interrupted_error};
+use super::{ApprovedImage, PromotionRun};
 
 /// Time to read tags back, and again to restore them. It does not depend on the time that the run has left.
 const READ_BACK_TIMEOUT: Duration = Duration::from_secs(15);
@@ -35,6 +35,7 @@ pub(super) enum TagWriteOutcome {
 
 /// Carries out the planned writes.
 pub(super) struct TagWriter<'a> {
+    pub(super) run: &'a PromotionRun<'a>,
     pub(super) registry: Registry,
     pub(super) interrupt: &'a Interrupt,
     pub(super) dry_run: bool,
@@ -190,7 +191,7 @@ impl TagWriter<'_> {
         journal.record_tags_before_write(writes.iter().map(|write| (write.tag(), write.old_digest())))?;
 
         let results = join_all(
-            writes.iter_mut().map(|write| write.write(&self.registry, self.checked_releases, self.interrupt)),
+            writes.iter_mut().map(|write| write.write(&self.registry, self.checked_releases, self.run)),
         )
         .await;
         results.into_iter().collect()

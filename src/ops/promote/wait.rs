@@ -11,8 +11,11 @@ use quorate_report::promote::PromoteReport;
 use quorate_report::verdict::describe_missing_votes;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::messages::Messages;
+use quorate_system::policy_source::FetchFailure;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
+use quorate_verify::policy::ImageUnderCheck;
 use tokio::time::Instant;
 
 use super::copy::list_manifests;
@@ -29,7 +32,6 @@ pub(super) struct PromotionWait<'a> {
     start: Instant,
     /// The reason for waiting that was printed last.
     last_reason: String,
-    has_waited_for_votes: bool,
     interrupt: &'a Interrupt,
     messages: &'a (dyn Messages + Sync),
 }
@@ -44,14 +46,9 @@ impl<'a> PromotionWait<'a> {
             limit: limit.unwrap_or_default(),
             start: Instant::now(),
             last_reason: String::new(),
-            has_waited_for_votes: false,
             interrupt,
             messages,
         }
-    }
-
-    pub(super) fn has_waited_for_votes(&self) -> bool {
-        self.has_waited_for_votes
     }
 
     /// Pauses if more votes can approve the release, or if its failure can pass. Returns whether another attempt follows.
@@ -60,10 +57,8 @@ impl<'a> PromotionWait<'a> {
             return self.pause_after_error(error).await;
         }
 
-        let has_paused = report.verdict.can_still_reach_quorum()
-            && self.pause(describe_missing_votes(&report.verdict), Duration::ZERO).await;
-        self.has_waited_for_votes |= has_paused;
-        has_paused
+        report.verdict.can_still_reach_quorum()
+            && self.pause(describe_missing_votes(&report.verdict), Duration::ZERO).await
     }
 
     /// Pauses if the error can pass by itself. Returns whether another attempt follows.
@@ -74,8 +69,12 @@ impl<'a> PromotionWait<'a> {
             // Only the registry's message tells a scan from a block that needs a person.
             return self.pause(format!("the registry blocks an image: {reply}"), Duration::ZERO).await;
         }
-        error.is_awaitable()
-            && self.pause(error.to_string(), find_retry_after(error).unwrap_or_default()).await
+
+        let reason = match error.find_cause::<FetchFailure>() {
+            Some(cause) => format!("{error}: {cause}"),
+            None => error.to_string(),
+        };
+        error.is_awaitable() && self.pause(reason, find_retry_after(error).unwrap_or_default()).await
     }
 
     /// Pauses after an error that can pass by itself, and passes on each other end of an attempt.
@@ -122,6 +121,7 @@ impl PromotionRun<'_> {
 
         let written = report.tags.iter().filter(|tag| tag.is_written());
         let images: BTreeSet<Digest> = written.filter_map(|tag| tag.after).collect();
+        let images = &images - &lock(&self.served_images);
         loop {
             let checks = try_join_all(images.iter().map(|image| self.check_is_served(*image, promoted)));
             let block = match wait.interrupt.run_with_grace_period(Duration::ZERO, checks).await {
@@ -134,6 +134,20 @@ impl PromotionRun<'_> {
                 report.risks.push(warning);
                 return;
             }
+        }
+    }
+
+    /// The first check of [`Self::wait_until_served`], which repeats it unless it succeeds.
+    pub(super) async fn check_is_served_early(&self, promoted: &ImageUnderCheck) {
+        if self.request.wait.is_none_or(|limit| limit.is_zero()) {
+            return;
+        }
+
+        let children = promoted.parsed_manifests().map(|child| Digest::of(child.bytes()));
+        let manifests: BTreeSet<Digest> = children.chain([promoted.digest()]).collect();
+        let check = self.check_manifests_are_served(manifests);
+        if let Some(Ok(())) = self.request.interrupt.run_with_grace_period(Duration::ZERO, check).await {
+            lock(&self.served_images).insert(promoted.digest());
         }
     }
 
@@ -151,7 +165,15 @@ impl PromotionRun<'_> {
                 .flat_map(list_manifests)
                 .collect()
         };
+        self.check_manifests_are_served(manifests).await
+    }
 
+    async fn check_manifests_are_served(
+        &self,
+        manifests: impl IntoIterator<Item = Digest>,
+    ) -> Result<(), RegistryError> {
+        let registry = &self.step_context().registry;
+        let repository = self.request.destination();
         let checks = manifests
             .into_iter()
             .map(|digest| async move { registry.has_manifest(&repository.at_digest(digest)).await });

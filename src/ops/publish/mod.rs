@@ -47,6 +47,7 @@ use quorate_judge::shared_checks::SharedChecks;
 use self::offer::PendingMove;
 use self::release_tags::ComparedTags;
 use crate::ops::anchor::ReleaseLogKeys;
+use crate::ops::promote::FollowedBranch;
 use crate::ops::record::RecordSigner;
 
 /// The settings of a run.
@@ -54,6 +55,8 @@ pub(crate) struct PublishRequest<'a> {
     pub(crate) registry: &'a Registry,
     pub(crate) policy: &'a Policy,
     pub(crate) trusts: &'a NamedTrusts,
+    /// The branch of a fetched policy.
+    pub(crate) followed_branch: Option<&'a FollowedBranch<'a>>,
     pub(crate) build: &'a Repository,
     pub(crate) public: &'a Repository,
     pub(crate) sources: Vec<GitSource>,

@@ -17,7 +17,8 @@ use quorate_verify::policy::{Approval, ReleaseExpectations, VerdictPurpose};
 
 use super::PublishRun;
 use crate::ops::promote::{
-    BlockedTags, PromoteArguments, PromoteRequest, preview_promotion, promote_below_ceilings,
+    BlockedTags, PromoteArguments, PromoteRequest, PromotionPolicy, preview_promotion,
+    promote_under_one_policy,
 };
 
 /// The result of the plan for an offer.
@@ -214,14 +215,13 @@ impl PublishRun<'_> {
             user_options: request.user_options.clone(),
             ..arguments.to_dry_run(request.interrupt)
         };
-        let promoted = promote_below_ceilings(
-            request.registry,
-            request.policy,
-            request.trusts,
-            &promotion,
-            &self.ceilings,
-            request.messages,
-        );
+        let policy = PromotionPolicy {
+            policy: request.policy,
+            trusts: request.trusts,
+            ceilings: &self.ceilings,
+            followed_branch: request.followed_branch,
+        };
+        let promoted = promote_under_one_policy(request.registry, policy, &promotion, request.messages);
 
         let result = match Box::pin(promoted).await {
             Err(error) => OfferResult::Undecided(error, None),

@@ -36,10 +36,10 @@ pub(super) fn page_data_for(env: &TestEnv, image: &str, pack: &str, policy: &str
     let (repository, digest) = image.split_once('@')?;
     let digest = ImageParts::from_offline_bundle(bundle.clone())
         .map_or(digest.to_owned(), |parts| parts.digest().to_string());
-    let mut files = BTreeMap::new();
-    let _ = quorate_system::files::read_policy_and_files(&env.path(policy), |name, bytes| {
-        files.insert(name.to_owned(), STANDARD.encode(bytes));
-    });
+    let named_files =
+        quorate_system::files::read_policy_with_files(&env.path(policy)).map(|read| read.named_files);
+    let files: BTreeMap<String, String> =
+        named_files.into_iter().flatten().map(|(name, bytes)| (name, STANDARD.encode(bytes))).collect();
     let data = json!({
         "repository": repository,
         "bundle": STANDARD.encode(bundle),

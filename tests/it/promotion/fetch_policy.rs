@@ -1,6 +1,6 @@
 //! `--fetch-policy` reads the policy from the remote, and the checked-out release has no influence on that (invariant 9).
 
-use quorate_bed::Fault;
+use quorate_bed::{CannedResponse, Fault, FaultAction};
 use quorate_support::git_server::{GitServer, PRIVATE_LOGIN};
 use snapbox::str;
 
@@ -43,7 +43,7 @@ fn only_a_branch_of_a_remote_is_fetched() {
 --- stderr
 error: the remote `origin` has no branch `main`
 
-hint: push the branch with the policy, and name it with `--policy-ref REMOTE/BRANCH`
+hint: push the branch with the policy, and name it with `--fetch-policy --policy-ref REMOTE/BRANCH`
 --- exit code 2
 
 "#]]);
@@ -59,9 +59,9 @@ hint: push the branch with the policy, and name it with `--policy-ref REMOTE/BRA
     project.assert_reads_trunk("git remote rename origin upstream; QUORATE_FETCH_POLICY=true quorate policy check --policy-ref upstream/trunk");
     project.run(CHECK).shows(str![[r#"
 --- stderr
-error: `--fetch-policy` needs the remote `origin`, which this checkout lacks
+error: the policy comes from the remote `origin`, which this checkout lacks
 
-hint: add it with `git remote add origin URL`, or name a branch of another remote with `--policy-ref`
+hint: add it with `git remote add origin URL`, or name a branch of another remote with `--fetch-policy --policy-ref REMOTE/BRANCH`
 --- exit code 2
 
 "#]]);
@@ -127,12 +127,118 @@ fn the_checkout_stays_unchanged_and_runs_nothing() {
     assert!(!project.env.path("ran").exists());
 }
 
+/// The bytes of objects that a check of the policy downloads in this folder.
+fn measure_download(project: &RemoteProject, folder: &str) -> u64 {
+    project.env.write("packs", "");
+    project.assert_reads_trunk(&format!("cd ../{folder}; GIT_TRACE_PACKFILE=$HOME/packs {CHECK}"));
+    std::fs::metadata(project.env.path("packs")).unwrap().len()
+}
+
 #[test]
-fn no_history_is_downloaded() {
+fn only_the_files_that_are_read_are_downloaded() {
+    const PICTURE_BYTES: u64 = 100_000;
     let project = RemoteProject::start();
-    let lose_history = "parent=$(git rev-parse 'v1^{tree}'); git tag -d v1; rm .git/objects/$(echo $parent | sed 's|..|&/|')";
-    project.run_in("forge", lose_history).exits(0);
-    project.assert_reads_trunk(CHECK);
+    let add_picture =
+        format!("head -c {PICTURE_BYTES} /dev/urandom >picture; git add .; git commit -qm picture");
+    let clones = "git clone -q --depth 1 file://$PWD ../whole; git clone -q --filter=tree:0 --no-checkout file://$PWD ../partial";
+    project
+        .run_in(
+            "forge",
+            &format!("git config uploadpack.allowFilter true; {add_picture}; {add_picture}; {clones}"),
+        )
+        .exits(0);
+
+    assert_eq!(measure_download(&project, "whole"), 0);
+    for folder in ["job", "partial"] {
+        assert!((1..PICTURE_BYTES / 10).contains(&measure_download(&project, folder)), "{folder}");
+    }
+
+    // A server without filters sends the changed files, but no history.
+    project.run_in("forge", "git config uploadpack.allowFilter false").exits(0);
+    project.env.append_to_policy("# later\n");
+    project.push_policy();
+    assert!((1..PICTURE_BYTES / 10).contains(&measure_download(&project, "whole")));
+    assert!((PICTURE_BYTES..2 * PICTURE_BYTES).contains(&measure_download(&project, "job")));
+}
+
+#[test]
+fn a_server_with_filters_and_the_first_protocol_works() {
+    let project = RemoteProject::start();
+    project.run_in("forge", "git config uploadpack.allowFilter true").exits(0);
+    let server = GitServer::start(project.env.folder());
+    project.assert_reads_trunk(&format!("git remote set-url origin {}; {CHECK}", server.url("forge")));
+}
+
+#[test]
+fn no_setting_of_the_checkout_changes_a_file() {
+    let project = RemoteProject::start();
+    let settings = r"git fetch -q origin trunk:refs/remotes/origin/trunk
+        mkdir -p .config/git .git/info; echo '* filter=unspecified' | tee .config/git/attributes >.git/info/attributes
+        git config -f .gitconfig filter.unspecified.smudge 'touch ../ran; sed s/2/1/'; git config core.autocrlf true
+        git replace -f $(git rev-parse origin/trunk:quorate.toml HEAD:quorate.toml); git config core.useReplaceRefs true";
+
+    for attributes in ["", "*.toml filter=unspecified eol=crlf"] {
+        let commit = format!("echo '{attributes}' >.gitattributes; git add .; git commit -qm attributes");
+        project.run_in("forge", &format!("{commit}; rm quorate.toml; git checkout -q .")).exits(0);
+        project.run(settings).exits(0);
+        for options in ["--fetch-policy", "--policy-ref origin/trunk"] {
+            project.assert_reads_trunk(&format!("HOME=$PWD quorate policy check {options}"));
+        }
+    }
+    assert!(!project.env.path("ran").exists());
+}
+
+#[test]
+fn a_first_fetch_that_fails_ends_a_wait() {
+    for (status, hint) in [(403, "git needs a login"), (404, "git needs a login"), (503, "check the address")]
+    {
+        let project = RemoteProject::start();
+        project.env.bed.registry.add_fault(Fault::status(status).path("/info/refs"));
+        project.run(&format!("git remote set-url origin http://{}/forge.git", project.env.host())).exits(0);
+
+        let run = project.run("quorate promote APP:git-1 --wait 1h").exits(3).notes(hint);
+        let run = run.fails_with("cannot fetch the policy from the default branch of `origin`");
+        assert!(!run.stderr.contains("waiting"), "{}", run.stderr);
+    }
+}
+
+#[test]
+fn an_old_git_is_named() {
+    let project = RemoteProject::start();
+    let old = r#"mkdir ../bin; printf '#!/bin/sh\ncase "$*" in *" version") echo git version 2.30.2 ;; *) exec %s "$@" ;; esac' $(command -v git) >../bin/git
+        chmod +x ../bin/git; PATH=$HOME/bin:$PATH"#;
+    project
+        .run(&format!("{old}; {CHECK}"))
+        .exits(2)
+        .fails_with("needs git 2.32 or later, and this is git 2.30");
+}
+
+#[test]
+fn a_private_authority_comes_from_the_option_or_from_gitlab() {
+    let project = RemoteProject::start();
+    let registry = &project.env.bed.registry;
+    let (address, authority) = registry.listen_tls("localhost", false);
+    project.env.write("ca.pem", authority);
+
+    // The checkout has the commit, so the list of refs is the only request.
+    let tip = project.run("git fetch -q origin trunk; git rev-parse FETCH_HEAD").exits(0).stdout;
+    let listing =
+        CannedResponse::status(200).body("text/plain", format!("{}\trefs/heads/trunk\n", tip.trim()));
+    registry.add_fault(Fault::new(FaultAction::Status(listing)).path("/info/refs"));
+    project
+        .run(&format!("git remote set-url origin https://localhost:{}/forge.git", address.port()))
+        .exits(0);
+    let check = format!("{CHECK} --policy-ref origin/trunk");
+
+    project.run(&check).exits(3).notes("name its file with `--ca-file`");
+    project
+        .run(&format!("cp ../ca.pem .; {check} --ca-file ca.pem"))
+        .exits(3)
+        .notes("because a release can change it");
+    project.assert_reads_trunk(&format!("{check} --ca-file ../ca.pem"));
+    project.assert_reads_trunk(&format!(
+        "git config http.sslCAInfo /only/in/helper; CI_SERVER_TLS_CA_FILE=$HOME/ca.pem {check}"
+    ));
 }
 
 /// Serves `forge` over HTTP, only with a login, and returns its address.
@@ -152,17 +258,32 @@ fn a_private_repository_gets_the_login_of_the_checkout() {
     let with_login = url.replace("://", &format!("://{PRIVATE_LOGIN}@"));
     let header = format!("http.http://{host}/.extraheader 'Authorization: Basic cmVhZGVyOnNlY3JldA=='");
 
-    let asking = r"printf '#!/bin/sh\necho >>%s/../asked\n' $PWD >../ask; chmod +x ../ask; export GIT_ASKPASS=$PWD/../ask SSH_ASKPASS=$PWD/../ask";
+    let asking = r"printf '#!/bin/sh\necho >>%s/../asked\n' $PWD >../ask; chmod +x ../ask; export SSH_ASKPASS=$PWD/../ask";
     project.run(&format!("{asking}\n{CHECK}")).shows(str![[r#"
 --- stderr
-error: cannot fetch the policy from the remote `origin`
+error: cannot fetch the policy from the default branch of `origin`
   caused by: `git` failed: fatal: could not read Username for 'http://server1.example': terminal prompts disabled
 
-hint: git needs a login that may read the repository. In a job, give the token `contents: read`, and remove `persist-credentials: false` from the checkout. Elsewhere, set up a credential helper or an SSH key that asks nothing
+hint: git needs a login that may read the repository. Set up a credential helper, or an SSH key that asks nothing
+hint: the current policy is read from the remote, with git's login. To work without the remote, name a commit with only `--policy-ref`, or a file with only `--policy`
 --- exit code 3
 
 "#]]);
     assert!(!project.env.path("asked").exists());
+
+    for (job, step) in [
+        ("GITHUB_ACTIONS", "persist-credentials: false"),
+        ("JENKINS_URL", "gitUsernamePassword"),
+        ("TF_BUILD", "persistCredentials: true"),
+    ] {
+        project.run(&format!("{job}=true {CHECK}")).exits(3).notes(step);
+    }
+    let in_workspace = format!("git config -f .gitconfig {header}; HOME=$PWD {CHECK}");
+    project.run(&in_workspace).exits(3).notes(".gitconfig` was not used");
+    let relative =
+        format!("echo {with_login} >login; git config credential.helper 'store --file=login'; {CHECK}");
+    project.run(&relative).exits(3).notes("need absolute paths");
+    project.run("git config --unset credential.helper").exits(0);
 
     for login in [
         // actions/checkout 4 and 5, and then its later versions.
@@ -172,6 +293,9 @@ hint: git needs a login that may read the repository. In a job, give the token `
         format!("git config -f ../login url.{with_login}.insteadOf {url}; git config include.path $PWD/../login"),
         "export TOKEN=secret; git config credential.helper '!f() { echo username=reader; echo password=$TOKEN; }; f'".to_owned(),
         format!("git remote set-url origin {with_login}"),
+        // Jenkins.
+        r"printf '#!/bin/sh\ncase $1 in User*) echo reader ;; *) echo secret ;; esac' >../ask; export GIT_ASKPASS=$HOME/ask".to_owned(),
+        format!("echo http://{PRIVATE_LOGIN}@{host} >.git/credentials; git config credential.helper 'store --file=.git/credentials'"),
     ] {
         project.run("cp .git/config ../config; rm -f ../login").exits(0);
         let run = project.assert_reads_trunk(&format!("{login}\n{CHECK} --verbose"));
@@ -203,7 +327,7 @@ fn the_fetched_commit_judges_the_image_with_its_files_and_its_trusted_root() {
     let pod =
         "apiVersion: v1\nkind: Pod\nmetadata:\n  name: a\nspec:\n  containers:\n  - name: a\n    image: ";
     project.env.write("pod.yaml", format!("{pod}{}@{}\n", project.env.repository(), release.digest));
-    project.run("cp github.key.pub garnix.key.pub; echo {} >root.json").exits(0);
+    project.run("cp github.key.pub garnix.key.pub; echo {} >root.json; git commit -qam release").exits(0);
 
     let image = &release.reference;
     let commands = [
@@ -246,7 +370,7 @@ fn printed_commands_keep_the_switch_and_name_no_hash() {
 #[test]
 fn later_policies_in_the_checkout_cause_warnings() {
     let project = RemoteProject::start();
-    project.run_in(".", "git clone -q forge own; git clone -q forge parent").exits(0);
+    project.run_in(".", "git clone -q forge own").exits(0);
     // The clone lacks the commit that is fetched.
     project.push_policy();
     let warn = |lines: &str| {
@@ -262,10 +386,8 @@ fn later_policies_in_the_checkout_cause_warnings() {
         warn("git commit -qam new").contains("`trunk` has changes to the policy that `origin/trunk` lacks")
     );
 
-    let follow = "git reset -q --hard origin/trunk; git remote add upstream ../parent
-        git -C ../parent pull -q; git -C ../parent commit -q --allow-empty -m other; git fetch -q upstream";
-    assert_eq!(warn(follow), "");
-    let change =
-        "echo '# new' >>../parent/quorate.toml; git -C ../parent commit -qam new; git fetch -q upstream";
-    assert!(warn(change).contains("`origin/trunk` is behind `upstream/trunk`"));
+    assert!(
+        warn("git reset -q --hard origin/trunk; git remote add upstream ../forge")
+            .contains("has a remote `upstream`")
+    );
 }

@@ -1,10 +1,10 @@
-//! `promote --wait --fetch-policy` decides with the policy at the end of its wait (invariant 9).
+//! `promote` decides with the policy that its remote has after each wait (invariant 9).
 
 use std::process::Child;
 
 use quorate_bed::{Bed, CannedResponse, Fault, FaultAction, Gate, RegistryOptions};
-use quorate_support::waiting::wait_for_message;
-use quorate_support::{ProgramOutput, Release};
+use quorate_support::waiting::{wait_for_message, wait_until};
+use quorate_support::{ProgramOutput, Release, commit_at};
 use serde_json::Value;
 
 use super::remote_project::RemoteProject;
@@ -68,7 +68,7 @@ fn a_withdrawal_during_the_wait_stops_each_write() {
         ));
         project.push_policy();
 
-        let job = WaitingJob::start_in(project, &format!("--fetch-policy {options}"));
+        let job = WaitingJob::start_in(project, options);
         job.project.env.withdraw(&job.release);
         job.project.env.bed.registry.clear_requests();
         job.push_policy_and_vote();
@@ -84,7 +84,7 @@ fn a_withdrawal_during_the_wait_stops_each_write() {
 
 #[test]
 fn a_vote_that_is_revoked_during_the_wait_must_be_replaced() {
-    let mut job = WaitingJob::start("--fetch-policy");
+    let mut job = WaitingJob::start("");
     job.project.env.add_builder_fields("github", "revoked = \"compromised\"");
     job.push_policy_and_vote();
 
@@ -136,7 +136,7 @@ fn the_checks_of_the_options_are_repeated_with_a_new_policy() {
 
 #[test]
 fn the_trusted_root_follows_the_policy() {
-    let mut job = WaitingJob::start("--fetch-policy");
+    let mut job = WaitingJob::start("");
     let env = &job.project.env;
     env.write("forge/root.json", Bed::start(RegistryOptions::default()).trusted_root().to_string());
     job.project.run_in("forge", "git commit -am 'other root'").exits(0);
@@ -150,11 +150,14 @@ fn the_trusted_root_follows_the_policy() {
 
 #[test]
 fn no_tag_moves_while_the_branch_cannot_be_read() {
-    let mut job = WaitingJob::start("--fetch-policy");
+    let mut job = WaitingJob::start("");
     job.project.run_in(".", "mv forge away").exits(0);
     job.vote("garnix");
 
-    wait_for_message(&mut job.process, "waiting: cannot fetch the policy");
+    wait_for_message(
+        &mut job.process,
+        "waiting: cannot fetch the policy from the default branch of `origin`: `git` failed",
+    );
     assert_eq!(job.project.env.tag_digest("latest"), None);
     job.project.run_in(".", "mv away forge").exits(0);
     job.ends_with_release();
@@ -171,7 +174,7 @@ fn a_login_that_ends_during_the_wait_moves_no_tag() {
     let job = WaitingJob::start_in(project, "--fetch-policy");
     job.project.run("rm ../key").exits(0);
     job.vote("garnix");
-    job.ends_without_tags(3).notes("git needs a login");
+    job.ends_without_tags(3).notes("it may have expired");
 }
 
 #[test]
@@ -269,6 +272,27 @@ fn the_report_has_the_tags_that_were_written_under_an_earlier_policy() {
     }
 }
 
+/// Git only gets its answer after the registry has had a request.
+#[test]
+fn the_login_to_the_registry_runs_during_the_fetch() {
+    let project = RemoteProject::start();
+    project.env.approved_version("1.0.0", "10");
+    let ssh = r#"printf '#!/bin/sh\nuntil test -e %s/go; do sleep 0.05; done\nexec sh -c "$2"\n' $HOME >../ssh; chmod +x ../ssh
+        git config core.sshCommand $HOME/ssh; git config ssh.variant simple; git remote set-url origin forge.example:$HOME/forge"#;
+    project.run(ssh).exits(0);
+
+    for command in ["promote APP:git-10", "attest APP:git-10 --key ../garnix.key"] {
+        project.run("rm -f ../go").exits(0);
+        project.env.bed.registry.clear_requests();
+        std::thread::scope(|scope| {
+            let run = scope.spawn(|| project.run(&format!("quorate {command}")));
+            wait_until("the login", || !project.env.bed.registry.requests().is_empty());
+            project.env.write("go", "");
+            run.join().unwrap().notes("using the policy");
+        });
+    }
+}
+
 #[test]
 fn a_run_that_does_not_wait_fetches_once() {
     for options in ["", "--wait 90s"] {
@@ -280,23 +304,75 @@ fn a_run_that_does_not_wait_fetches_once() {
     }
 }
 
+/// The client waits for the end of a rate limit itself, within one write.
 #[test]
-fn without_the_switch_a_write_after_a_wait_for_votes_warns() {
-    const WARNING: &str = "the policy was read before the wait";
+fn no_tag_is_written_after_a_rate_limit_without_a_look_at_the_branch() {
+    for (method, path, options) in [
+        ("PUT", "/manifests/sha256:", "--wait 90s"),
+        ("PUT", "/manifests/1.0.0", "--wait 90s"),
+        ("PUT", "/manifests/1.0.0", ""),
+        ("PUT", "/manifests/latest", ""),
+    ] {
+        for is_withdrawn in [true, false] {
+            let project = RemoteProject::start();
+            let env = &project.env;
+            let release = env.approved_version("1.0.0", "10");
+            if is_withdrawn {
+                env.withdraw(&release);
+            }
+            let gate = Gate::default();
+            let limit = FaultAction::HeldStatus(gate.clone(), CannedResponse::status(429));
+            env.bed.registry.add_fault(Fault::new(limit).method(method).path(path).times(1));
 
-    for (options, warns) in [("--policy ../quorate.toml", true), ("--fetch-policy", false)] {
-        let job = WaitingJob::start(options);
-        job.vote("garnix");
-        assert_eq!(job.ends_with_release().stderr.contains(WARNING), warns);
+            let process =
+                project.start_promotion(&format!("{} {options}", release.reference), "using the policy");
+            wait_until("the rate limit", || gate.is_reached());
+            project.push_policy();
+            gate.open();
+
+            ProgramOutput::wait_for(process).exits(i32::from(is_withdrawn));
+            assert_eq!(env.tag_digest("latest").is_none(), is_withdrawn, "{path} {options}");
+            assert_eq!(
+                env.tag_digest("1.0.0").is_none(),
+                is_withdrawn && !path.ends_with("latest"),
+                "{path} {options}"
+            );
+        }
     }
+}
 
-    let job = WaitingJob::start("--policy ../quorate.toml --dry-run");
-    job.vote("garnix");
-    assert!(!job.ends_without_tags(0).stderr.contains(WARNING));
-
+#[test]
+fn publish_writes_no_tag_after_a_pause_under_a_changed_policy() {
     let project = RemoteProject::start();
-    let release = project.env.approved_version("1.0.0", "10");
-    assert!(!project.env.promote(&release, &["--wait", "90s"]).exits(0).stderr.contains(WARNING));
+    let env = &project.env;
+    let app = env.repository();
+    let release = env.approved_version("1.0.0", "10");
+    env.promote(&release, &[]).exits(0);
+    env.edit_policy(
+        &format!("repository = \"{app}\""),
+        &format!("repository = \"{app}-public\"\nnames = [\"{app}\"]"),
+    );
+    project.push_policy();
+
+    let tags =
+        CannedResponse::status(200).body("text/plain", format!("{}\trefs/tags/v1.0.0\n", commit_at("10")));
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(tags)).path("/info/refs"));
+    let gate = Gate::default();
+    let limit = FaultAction::HeldStatus(gate.clone(), CannedResponse::status(429));
+    env.bed.registry.add_fault(Fault::new(limit).method("PUT").path("/manifests/1.0.0").times(1));
+    let publish = format!("quorate publish APP --to APP-public --source http://{}/app.git", env.host());
+
+    std::thread::scope(|scope| {
+        let run = scope.spawn(|| project.run(&publish));
+        wait_until("the rate limit", || gate.is_reached() || run.is_finished());
+        env.append_to_policy("# later\n");
+        project.push_policy();
+        gate.open();
+        run.join().unwrap().exits(3).notes("the policy has changed");
+    });
+    project.run("quorate resolve APP-public:1.0.0").notes("there is no image");
+    project.run(&publish).exits(0);
+    project.run("quorate verify APP-public:1.0.0 --fetch-policy").exits(0);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod blocked_release;
 mod complete_release;
+mod current_policy;
 mod example;
 mod fetch_policy;
 mod followed_policy;
@@ -12,7 +13,7 @@ mod interrupt;
 mod journal;
 mod latest_tag;
 mod mixed_votes;
-mod outdated_policy;
+
 mod policy_ref;
 mod previous_release;
 mod promote;

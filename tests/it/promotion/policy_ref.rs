@@ -216,38 +216,6 @@ fn the_advised_switch_works_in_a_shallow_clone_beside_a_git_tag_main() {
 }
 
 #[test]
-fn no_hint_chooses_between_main_and_master() {
-    let project = Project::start();
-    let release = project.env.assemble_candidate("git-1", "hello");
-    project.env.attest_all(&release, &["github"]);
-    project
-        .run(
-            "git branch -D main; git remote set-head origin -d; git update-ref refs/remotes/origin/HEAD HEAD",
-        )
-        .exits(0);
-    project
-        .run("quorate verify APP:git-1")
-        .exits(2)
-        .notes("If you trust `origin/main`")
-        .notes(&project.main_commit());
-
-    project.run("git update-ref refs/remotes/origin/master HEAD").exits(0);
-    project.run("quorate verify APP:git-1").exits(2).shows(str![[r#"
---- stderr
-error: `--policy FILE` must be given
-
-hint: `origin/main` or `origin/master` could be the default branch. Name your project's protected branch with `--policy-ref`
---- exit code 2
-
-"#]]);
-    for command in ["status", "promote APP:git-1 --tag 1.0.0 --quorum 2"] {
-        let run = project.run(&format!("quorate {command}")).notes("could be the default branch");
-        let text = run.stdout + &run.stderr;
-        assert!(!text.contains(&project.main_commit()) && !text.contains("--policy quorate.toml"), "{text}");
-    }
-}
-
-#[test]
 fn the_trusted_root_comes_from_the_named_commit() {
     const VERIFY: &str = "quorate verify APP:git-1 --policy-ref origin/main";
     const NOTE: &str = "The file on the disk differs";
@@ -372,7 +340,7 @@ hint: for the branch of the remote, use `--policy-ref origin/main`
 "#]]);
     project.check("origin/main --policy other.toml").shows(str![[r#"
 --- stderr
-error: commit MAIN has no file `other.toml`
+error: `origin/main` (commit MAIN) has no file `other.toml`
 
 hint: give `--policy` the path of the policy from the current folder. If the policy is new, commit and push it, and read it from the remote with `--fetch-policy`
 --- exit code 2
@@ -432,7 +400,7 @@ fn a_checked_out_file_never_replaces_one_that_the_commit_lacks() {
     project.change("rm garnix.key.pub; ln -s ../clone/garnix.key.pub link.pub");
     project.check("origin/main").shows(str![[r#"
 --- stderr
-error: the policy `quorate.toml` of commit MAIN is refused
+error: the policy `quorate.toml` of `origin/main` (commit MAIN) is refused
   caused by: line 13: [[builder]] "garnix": cannot read `garnix.key.pub`: the commit has no such file
 
 hint: commit that file too. No file is read from the checkout or a submodule (if the policy is already changed, push and fetch it)
@@ -529,23 +497,19 @@ fn a_project_with_a_policy_is_not_told_to_create_one() {
         project.run_in(folder, stop.lines().last().unwrap()).exits(0)
     };
 
-    project.run("git switch main; mkdir -p a/b").exits(0);
-    project.run_in("clone/a/b", "quorate status").shows(str![[r#"
---- stderr
-error: there is no policy in this folder
-
-hint: run the command in the folder of `quorate.toml`, after `cd ../../`
---- exit code 2
-
-"#]]);
+    project.run("mkdir -p a/b").exits(0);
+    for git_ref in ["main", "v0", "v1"] {
+        project.run(&format!("git checkout {git_ref}")).exits(0);
+        project
+            .run_in("clone/a/b", "quorate status")
+            .exits(2)
+            .notes("in the folder of `quorate.toml`, after `cd ../../`");
+        follow("clone", "quorate verify APP:git-1").notes(&project.main_commit()[..12]);
+    }
     follow("clone/a/b", "quorate verify APP:git-1");
 
-    for (git_tag, folder) in [("v0", "clone"), ("v0", "clone/a/b"), ("v1", "clone/a")] {
-        project.run(&format!("git checkout {git_tag}")).exits(0);
-        for command in ["quorate status", "quorate verify APP:git-1"] {
-            follow(folder, command).notes(&project.main_commit()[..12]);
-        }
-    }
+    project.run("git switch main; git remote remove origin").exits(0);
+    follow("clone/a/b", "quorate verify APP:git-1");
 }
 
 #[test]
@@ -556,7 +520,10 @@ fn the_printed_preview_works_for_each_change() {
 
     for (quorum, code) in [(3, 1), (2, 0), (3, 1)] {
         project.env.write("clone/quorate.toml", project.env.policy_text(quorum));
-        let warned = project.run("quorate status --new-policy quorate.toml").notes("compared nothing").stderr;
+        let warned = project
+            .run("quorate status --policy quorate.toml --new-policy quorate.toml")
+            .notes("compared nothing")
+            .stderr;
         let preview = warned.lines().find(|line| line.starts_with("quorate status --policy-ref")).unwrap();
         assert!(!project.run(preview).exits(code).stderr.contains("compared nothing"));
         project.run("git commit -am quorum").exits(0);
@@ -565,7 +532,7 @@ fn the_printed_preview_works_for_each_change() {
 
 #[test]
 fn an_uncommitted_change_of_the_policy_gets_a_warning() {
-    const WARNING: &str = "warning: `quorate.toml` has changes that are not committed. They do not apply until `origin/main` has them";
+    const WARNING: &str = "warning: `quorate.toml` has changes that are not committed: they only apply once `origin/main` has them";
     let project = Project::start();
     for (change, has_warning) in [
         (":", false),

@@ -136,9 +136,9 @@ fn a_usual_promotion() {
         env.quorate(&["promote", &first]).exits(0);
 
         // The release under the three moving tags is judged too.
-        meter.assert_cost(&env, &["promote", &second, "--tag", "1.4.2,1.4,1,latest"], 100, 11);
-        // Only the votes show which tags must be read. A last round trip shows that no scan blocks the release.
-        meter.assert_cost(&env, &["promote", &third, "--wait", "1m"], 100, 14);
+        meter.assert_cost(&env, &["promote", &second, "--tag", "1.4.2,1.4,1,latest"], 100, 10);
+        // Only the votes show which tags must be read. The check that no scan blocks the release joins the read-back.
+        meter.assert_cost(&env, &["promote", &third, "--wait", "1m"], 100, 12);
     });
 }
 

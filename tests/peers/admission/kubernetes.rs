@@ -140,7 +140,7 @@ fn admit_only_judged_digest(cluster: &ApiServer) {
     let why = "1 vote is missing on each platform: garnix or basement";
     let heard = cluster.kubectl_output(&kubectl_run_arguments("short", &short.reference, "shop"));
     let next = format!(
-        "next: in the project's checkout, `quorate verify {} --policy quorate.toml` shows the votes. If that approves the image, \
+        "next: in the project's checkout, `quorate verify {} --fetch-policy` shows the votes. If that approves the image, \
          the cluster's policy is outdated\n",
         short.reference
     );

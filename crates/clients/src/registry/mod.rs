@@ -215,9 +215,9 @@ impl Registry {
         }
     }
 
-    /// Whether a request to any registry has failed or paused.
-    pub fn has_paused(&self) -> bool {
-        lock(&self.shared.hosts).values().any(|host| host.has_paused())
+    /// A number that grows whenever a request to any registry fails, and whenever a wait begins or ends.
+    pub fn count_pauses(&self) -> u64 {
+        lock(&self.shared.hosts).values().map(|host| host.count_pauses()).sum()
     }
 
     /// A client for another run. It shares the connections, but not tokens, logins and knowledge about

@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::{BoxFuture, join_all, try_join_all};
 use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
@@ -288,6 +288,23 @@ pub struct ReleaseTagWrite<'a> {
     pub image: &'a ImageUnderCheck,
     pub tag: &'a Tag,
     pub before: Option<Digest>,
+    pub confirm_policy: ConfirmPolicy<'a>,
+}
+
+/// Runs before each attempt to write a release tag, and fails if the policy of the approval may be outdated (invariant 9). It
+/// returns whether it has sent a request.
+pub type ConfirmPolicy<'a> = &'a (dyn Fn() -> BoxFuture<'a, Result<bool, Error>> + Sync);
+
+/// Why a release tag was not written.
+enum ReleaseWriteError {
+    Put(TagPutError),
+    Unconfirmed(Error),
+}
+
+impl From<TagPutError> for ReleaseWriteError {
+    fn from(error: TagPutError) -> Self {
+        Self::Put(error)
+    }
 }
 
 /// The cause of a release tag that was not written, because another client has changed it since the caller's read.
@@ -301,7 +318,7 @@ pub struct ChangedTag {
 /// interrupt stops retries.
 pub async fn write_release_tag(
     registry: &Registry,
-    ReleaseTagWrite { release, approval, image, tag, before }: ReleaseTagWrite<'_>,
+    ReleaseTagWrite { release, approval, image, tag, before, confirm_policy }: ReleaseTagWrite<'_>,
     interrupt: &Interrupt,
 ) -> Result<(), Error> {
     if (release.repository(), release.digest()) != (approval.repository(), approval.digest()) {
@@ -321,11 +338,13 @@ pub async fn write_release_tag(
     let media_type = image.media_type();
     let write =
         TagPutRequest { repository, tag, seen: SeenTag::from_read(before), media_type, bytes: image.bytes() };
-    registry.put_tag_until_interrupt(write, interrupt).await.map_err(|error| match error {
-        TagPutError::Changed { current, was_sent: false, .. } => {
+    let confirm = || async { confirm_policy().await.map_err(ReleaseWriteError::Unconfirmed) };
+    registry.put_confirmed_tag(write, interrupt, confirm).await.map_err(|error| match error {
+        ReleaseWriteError::Put(TagPutError::Changed { current, was_sent: false, .. }) => {
             Error::undecided(format!("`{tag}` was not written")).caused_by(ChangedTag { current })
         }
-        error => error.into_failure().into(),
+        ReleaseWriteError::Put(error) => error.into_failure().into(),
+        ReleaseWriteError::Unconfirmed(error) => error,
     })
 }
 

@@ -13,10 +13,10 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::printed_command::UserOptions;
 use quorate_types::reason::Reason;
+use quorate_verify::policy::Verdict;
 use quorate_verify::policy::model::version::{MalformedVersionTag, ReleaseVersion};
 use quorate_verify::policy::plan::moves::TagMove;
 use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
-use quorate_verify::policy::{TagKind, Verdict};
 use serde_json::Value;
 
 #[cfg(test)]
@@ -399,12 +399,6 @@ impl PromoteReport {
     /// The first tag that a rule does not allow to move. Then no tag is written.
     pub fn find_refused_tag(&self) -> Option<&TagReport> {
         self.tags.iter().find(|tag| tag.action == TagAction::Refused)
-    }
-
-    /// Whether the promotion writes a tag such as `latest`, or would do so without `--dry-run`.
-    pub fn writes_moving_tag(&self) -> bool {
-        let kind = |tag: &TagReport| self.verdict.approval()?.permitted_tag_kind(&tag.tag);
-        self.tags.iter().any(|tag| tag.is_written() && kind(tag) != Some(TagKind::Immutable))
     }
 
     /// Whether none of the tags that the user named can name the release, for example because all name newer releases.

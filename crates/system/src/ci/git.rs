@@ -91,13 +91,13 @@ pub async fn find_commit_by_hash(hash: &str) -> Option<CommitHash> {
 }
 
 /// Whether the history of `commit` contains `ancestor`.
-pub(super) async fn is_ancestor(ancestor: &CommitHash, commit: &CommitHash) -> bool {
+pub(crate) async fn is_ancestor(ancestor: &CommitHash, commit: &CommitHash) -> bool {
     let run = run_git(&["merge-base", "--is-ancestor", ancestor.as_str(), commit.as_str()]).await;
     run.is_ok_and(|output| output.is_success)
 }
 
 /// The output of a [command](new_git_command) that must not use the network, not even in a partial clone.
-pub(super) async fn read_offline(git: &mut Command) -> Result<Vec<u8>, String> {
+pub(crate) async fn read_offline(git: &mut Command) -> Result<Vec<u8>, String> {
     // Before version 2.44, git ignores `GIT_NO_LAZY_FETCH`. An empty list allows no protocol.
     let run = ProgramRun::new(git.env("GIT_ALLOW_PROTOCOL", ""), GIT_TIMEOUT);
     let output = Box::pin(run.capture_output(MAX_COMMITTED_FILE_BYTES))
@@ -112,7 +112,7 @@ pub(super) async fn read_offline(git: &mut Command) -> Result<Vec<u8>, String> {
 }
 
 /// Like [`read_offline`], as text without its last line end.
-pub(super) async fn read_offline_text(arguments: &[&str]) -> Result<String, String> {
+pub(crate) async fn read_offline_text(arguments: &[&str]) -> Result<String, String> {
     let output = read_offline(&mut new_git_command(arguments)).await?;
     Ok(String::from_utf8_lossy(&output).trim_end_matches('\n').to_owned())
 }
@@ -365,7 +365,7 @@ async fn run_git(arguments: &[&str]) -> Result<GitOutput, String> {
 }
 
 /// The only line that `git` prints; `None` if it exits with an error.
-pub(super) async fn find_git_line(arguments: &[&str]) -> Result<Option<String>, String> {
+pub(crate) async fn find_git_line(arguments: &[&str]) -> Result<Option<String>, String> {
     let output = run_git(arguments).await?;
     if output.is_success { output.single_line().map(Some) } else { Ok(None) }
 }
@@ -376,10 +376,18 @@ async fn read_git_line(arguments: &[&str]) -> Result<String, String> {
 }
 
 /// A run of `git` without a pager, a file system monitor, signature checks, replaced commits and the means to sign.
-pub(super) fn new_git_command(arguments: &[&str]) -> Command {
+pub(crate) fn new_git_command(arguments: &[&str]) -> Command {
     let mut git = new_command("git");
     git.args(["--no-optional-locks", "--no-replace-objects", "--no-pager"])
-        .args(["-c", "core.fsmonitor=false", "-c", "log.showSignature=false"])
+        .args([
+            "-c",
+            "core.fsmonitor=false",
+            "-c",
+            "core.useReplaceRefs=false",
+            "-c",
+            "log.showSignature=false",
+        ])
+        .args(trust_checkout_of_gitlab_job().into_iter().flatten())
         .args(arguments)
         .env("LC_ALL", "C")
         .env("GIT_TERMINAL_PROMPT", "0")
@@ -389,6 +397,12 @@ pub(super) fn new_git_command(arguments: &[&str]) -> Command {
         git.env_remove(name);
     }
     git
+}
+
+/// With Docker, GitLab's runner creates the checkout as root, and only tells the git of its own container to trust it.
+fn trust_checkout_of_gitlab_job() -> Option<[String; 2]> {
+    let folder = std::env::var("CI_PROJECT_DIR").ok().filter(|_| std::env::var_os("GITLAB_CI").is_some())?;
+    Some(["-c".to_owned(), format!("safe.directory={folder}")])
 }
 
 /// Runs `git`; `None` if it is not installed.

@@ -1,15 +1,8 @@
 //! Output for a CI job: step outputs, a summary and annotations. GitHub Actions, Forgejo and Gitea use the
 //! same files and commands.
 
-pub mod commit_files;
-pub mod committed_policy;
-pub mod committed_root;
-pub mod default_branch;
 pub mod git;
-pub mod named_commit;
 pub mod origin;
-pub mod remote_branch;
-mod remote_settings;
 
 use std::fmt::Write as _;
 use std::io::Write as _;

@@ -164,6 +164,26 @@ pub fn has_job_ref() -> bool {
     detect_ci_job(read_variable).is_some_and(|job| job.git_ref.is_some())
 }
 
+/// The name of the CI system whose job this process is, such as "GitLab CI".
+pub fn find_ci_system() -> Option<&'static str> {
+    detect_ci_job(read_variable).map(|job| job.system)
+}
+
+/// The git tag for which a CI job runs.
+pub struct JobGitTag {
+    /// Without `refs/tags/`.
+    pub name: String,
+    pub commit: CommitHash,
+}
+
+pub async fn find_git_tag_of_job() -> Option<JobGitTag> {
+    let job = detect_ci_job(read_variable)?;
+    let name = job.git_ref?.strip_prefix("refs/tags/")?.to_owned();
+    // A forge may give the ID of an annotated git tag.
+    let id = job.commit?;
+    Some(JobGitTag { name, commit: git::find_commit_of_tag_object(&id).await.unwrap_or(id) })
+}
+
 fn read_variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }

@@ -5,6 +5,7 @@ pub mod journal;
 pub mod manifests;
 mod unwritable;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::ErrorKind::{NotFound, PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
 use std::io::{Read as _, Write as _};
@@ -97,6 +98,14 @@ pub fn is_absent(path: &Path) -> bool {
     is_missing && folder.is_none_or(|folder| folder.is_dir() || is_absent(folder))
 }
 
+/// A policy with the bytes that its digest covers.
+pub struct PolicyWithFiles {
+    pub policy: Policy,
+    pub text: String,
+    /// The content of each file, by its name in the policy.
+    pub named_files: BTreeMap<String, Vec<u8>>,
+}
+
 /// Reads a policy. Its key files are relative to the folder of the policy.
 pub fn read_policy(path: &Path) -> Result<Policy, Error> {
     read_policy_with_appendix(path, "")
@@ -104,15 +113,14 @@ pub fn read_policy(path: &Path) -> Result<Policy, Error> {
 
 /// Reads a policy as if its file ended with `appendix`.
 pub fn read_policy_with_appendix(path: &Path, appendix: &str) -> Result<Policy, Error> {
-    load_policy(path, appendix, |_, _| {})
+    Ok(load_policy(path, appendix)?.policy)
 }
 
-/// Reads a policy. `on_file` receives the name and content of each file that the policy names.
-pub fn read_policy_and_files(path: &Path, on_file: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
-    load_policy(path, "", on_file)
+pub fn read_policy_with_files(path: &Path) -> Result<PolicyWithFiles, Error> {
+    load_policy(path, "")
 }
 
-fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
+fn load_policy(path: &Path, appendix: &str) -> Result<PolicyWithFiles, Error> {
     let shown_path = path.display();
     let bytes = read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read the policy `{shown_path}`"))
@@ -120,30 +128,24 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
             .hint("check the path in `--policy FILE` or QUORATE_POLICY. If this checkout is older than the policy, update it, or add \
              `--fetch-policy` if the command has that option")
     })?;
-    if let Some((content, hint)) = recognize_wrong_download(&bytes) {
-        return Err(
-            Error::invalid_request(format!("`{shown_path}` is not a policy, but {content}")).hint(hint)
-        );
-    }
-    let text = require_utf8(&bytes).map_err(|error| {
-        Error::invalid_request(format!("the policy `{shown_path}` is not UTF-8")).caused_by(error)
-    })?;
+    let text = decode_policy(&bytes, &format!("`{shown_path}`"))?;
 
     let own_lines = text.lines().count();
     let text = text + appendix;
     let folder = path.parent().unwrap_or(Path::new(""));
     let mut lacks_file = false;
+    let mut named_files = BTreeMap::new();
     let read_named_file = |name: &str| {
         let bytes = read_file(&folder.join(name)).map_err(|error| {
             lacks_file |= error.kind() == NotFound;
             error.to_string()
         })?;
-        on_file(name, &bytes);
+        named_files.insert(name.to_owned(), bytes.clone());
         Ok(bytes)
     };
 
     let parsed = Policy::parse(&text, read_named_file);
-    parsed.map_err(|mut error| {
+    let policy = parsed.map_err(|mut error| {
         // The added lines are not in the user's file.
         if let PolicyError::Rule { line, .. } = &mut error {
             *line = line.filter(|line| *line <= own_lines);
@@ -158,7 +160,17 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
         Error::invalid_request(format!("the policy `{shown_path}` is refused"))
             .caused_by(error)
             .hint(format!("{remedy}, then check it with `{check}`"))
-    })
+    })?;
+    Ok(PolicyWithFiles { policy, text, named_files })
+}
+
+/// The text of a policy. `name` is for messages, such as "`quorate.toml`".
+pub(crate) fn decode_policy(bytes: &[u8], name: &str) -> Result<String, Error> {
+    if let Some((content, hint)) = recognize_wrong_download(bytes) {
+        return Err(Error::invalid_request(format!("{name} is not a policy, but {content}")).hint(hint));
+    }
+    require_utf8(bytes)
+        .map_err(|error| Error::invalid_request(format!("the policy {name} is not UTF-8")).caused_by(error))
 }
 
 /// What a server has sent instead of a policy, and the next step. No policy begins like these files.

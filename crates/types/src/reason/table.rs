@@ -956,8 +956,8 @@ codes! {
                     `quorate policy add-builder`, roll out the policy, and run `quorate rebuild` there, with the same \
                     `--signed-by` and `--on-branch`. With `hear_all`, a spare does not help. A vote by hand checks no source, \
                     so only the builder's owner can decide on it: check out the git tag or the commit in the report, build it as \
-                    the job does, and run `quorate attest IMAGE --result FILE` with the builder's usual signing options, the \
-                    `--target` in the report, and `--fetch-policy`. `--again` renews an expired vote",
+                    the job does, and run `quorate attest IMAGE --result FILE` with the builder's usual signing options, and the \
+                    `--target` in the report. `--again` renews an expired vote",
                 see: "runbooks/README.md#if-a-builder-is-down";
             Rejected = "rejected",
                 meaning: "The builder has a vote for this platform, but it does not count.",

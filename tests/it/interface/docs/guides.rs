@@ -101,7 +101,11 @@ fn each_printed_job_that_waits_follows_the_policy() {
 
         for wait in job.lines().filter(|line| line.contains("quorate promote ") && line.contains(" --wait "))
         {
-            assert!(wait.contains(" --fetch-policy") && !wait.contains("|| true"), "{file}: {wait}");
+            assert!(
+                (wait.contains(" --fetch-policy") || !wait.contains(" --policy"))
+                    && !wait.contains("|| true"),
+                "{file}: {wait}"
+            );
             // This job must send its transaction between the wait and the promotion.
             assert_eq!(wait.contains(" --dry-run"), file == "docs/guides/contract.md", "{file}: {wait}");
             waits += 1;

@@ -37,7 +37,7 @@ stories! {
     promote_to: "docs/guides/promote-to.md" => release_to_staging_and_production,
     release_log: "docs/guides/release-log.md" => start_release_log,
     reproducible: "docs/guides/reproducible.md" => continue_trial,
-    verify: "docs/guides/verify.md" => continue_trial,
+    verify: "docs/guides/verify.md" => continue_trial_in_checkout,
     troubleshoot: "docs/runbooks/README.md" => restore_moved_tag,
     change_policy: CHANGE_POLICY => make_each_policy_change,
     clean_up: "docs/runbooks/clean-up.md" => |page| Reader::after_releases(&["1.4.2"]).follow(&read(page)),
@@ -71,6 +71,14 @@ fn each_page_with_commands_has_a_story() {
 
 fn continue_trial(page: &str) -> usize {
     Reader::after_trial().follow(&read(page))
+}
+
+fn continue_trial_in_checkout(page: &str) -> usize {
+    let mut reader = Reader::after_trial();
+    reader.create_forge();
+    reader.prepare("git init; git remote add origin https://github.com/acme/app; git add quorate.toml *.pub");
+    reader.tag_commit("1.4.2");
+    reader.follow(&read(page))
 }
 
 fn continue_trial_in_job(page: &str) -> usize {
@@ -245,7 +253,7 @@ fn make_each_policy_change(page: &str) -> usize {
         // `main` may have the change by now, but the git tag has the policy from before.
         reader.prepare(&format!(
             "git switch main\n{}",
-            preview.replace("--fetch-policy", "--policy-ref refs/tags/v1.4.2")
+            preview.replace("--new-policy", "--policy-ref refs/tags/v1.4.2 --new-policy")
         ));
         // The policy must work without further files.
         reader.prepare("rm *.pub");

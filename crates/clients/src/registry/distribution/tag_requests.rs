@@ -3,6 +3,8 @@
 //! Registries have no conditional write, and another job may write the tag during a pause. So each write states what its
 //! caller has read. After any failure or pause of that registry, the tag is compared with that before each attempt.
 
+use std::future::ready;
+
 use quorate_system::interrupt::Interrupt;
 use quorate_types::oci::{Digest, Repository, Tag};
 
@@ -75,17 +77,22 @@ impl TagPutError {
 impl Registry {
     /// Sets a tag, unless it is known to differ from what the caller has seen.
     pub(in crate::registry) async fn put_tag(&self, write: TagPutRequest<'_>) -> Result<(), TagPutError> {
-        self.put_tag_until_interrupt(write, &Interrupt::default()).await
+        self.put_confirmed_tag(write, &Interrupt::default(), || ready(Ok(false))).await
     }
 
-    /// Like [`Self::put_tag`], but no retry begins after an interrupt.
-    pub(in crate::registry) async fn put_tag_until_interrupt(
+    /// Like [`Self::put_tag`], but no retry begins after an interrupt, and `confirm` can stop each attempt. It returns whether
+    /// it has taken time, after which the tag is read again.
+    pub(in crate::registry) async fn put_confirmed_tag<
+        E: From<TagPutError>,
+        Check: Future<Output = Result<bool, E>>,
+    >(
         &self,
         TagPutRequest { repository, tag, seen, media_type, bytes }: TagPutRequest<'_>,
         interrupt: &Interrupt,
-    ) -> Result<(), TagPutError> {
+        confirm: impl Fn() -> Check,
+    ) -> Result<(), E> {
         let change = TagChange { repository, tag, seen, manifest: Some((media_type, bytes)) };
-        self.change_tag(change, interrupt).await
+        self.change_tag(change, interrupt, confirm).await
     }
 
     /// Deletes a tag, unless it is known to point to another manifest than `seen`.
@@ -96,12 +103,12 @@ impl Registry {
         seen: Digest,
     ) -> Result<(), TagPutError> {
         let change = TagChange { repository, tag, seen: SeenTag::At(seen), manifest: None };
-        self.change_tag(change, &Interrupt::default()).await
+        self.change_tag(change, &Interrupt::default(), || ready(Ok(false))).await
     }
 
     /// Whether a write needs a new read of its tag, because another job may have had the time to change the tag.
     pub(in crate::registry) fn needs_new_read(&self, repository: &Repository, seen: SeenTag) -> bool {
-        seen != SeenTag::Unread && self.host_for(repository).is_ok_and(|host| host.has_paused())
+        seen != SeenTag::Unread && self.host_for(repository).is_ok_and(|host| host.count_pauses() > 0)
     }
 
     /// A client for one attempt to write a tag. Even its request for a token is not repeated, because that pause would lie
@@ -110,18 +117,26 @@ impl Registry {
         Self { skips_retries: true, ..self.clone() }
     }
 
-    async fn change_tag(&self, change: TagChange<'_>, interrupt: &Interrupt) -> Result<(), TagPutError> {
+    async fn change_tag<E: From<TagPutError>, Check: Future<Output = Result<bool, E>>>(
+        &self,
+        change: TagChange<'_>,
+        interrupt: &Interrupt,
+        confirm: impl Fn() -> Check,
+    ) -> Result<(), E> {
         let TagChange { repository, tag, seen, manifest } = change;
         let bytes = manifest.map(|(_, bytes)| bytes);
+        let fail = |error: RegistryError| E::from(TagPutError::Failed(error));
 
         let mut backoff = self.new_backoff();
         let mut last_failure = None;
         loop {
             // A failed attempt may also have succeeded.
-            if last_failure.is_some() || self.needs_new_read(repository, seen) {
+            let mut needs_read =
+                confirm().await? || last_failure.is_some() || self.needs_new_read(repository, seen);
+            while needs_read {
                 let current = match self.fetch_digest_before_write(repository, tag).await {
                     Ok(current) => current,
-                    Err(error) => return Err(TagPutError::Failed(error.or_earlier_failure(last_failure))),
+                    Err(error) => return Err(fail(error.or_earlier_failure(last_failure))),
                 };
                 if current == bytes.map(Digest::of) {
                     return Ok(());
@@ -129,25 +144,29 @@ impl Registry {
                 if seen.is_outdated_by(current) {
                     let was_sent = last_failure.is_some();
                     let failure = last_failure.unwrap_or_else(|| other_writer_error(repository, tag));
-                    return Err(TagPutError::Changed { current, was_sent, failure });
+                    return Err(TagPutError::Changed { current, was_sent, failure }.into());
                 }
+                // That read may have paused too.
+                needs_read = confirm().await?;
             }
             if let Some(failure) = last_failure.take_if(|_| interrupt.is_interrupted()) {
-                return Err(TagPutError::Failed(failure));
+                return Err(fail(failure));
             }
 
             let failure = match self.send_tag_change(change).await {
                 Ok(()) => return Ok(()),
                 Err(error) if error.is_transient() || is_unknown_blob(&error) => error,
-                Err(error) => return Err(TagPutError::Failed(error.or_earlier_failure(last_failure))),
+                Err(error) => return Err(fail(error.or_earlier_failure(last_failure))),
             };
 
-            self.host_for(repository).map_err(TagPutError::Failed)?.record_pause();
+            let host = self.host_for(repository).map_err(fail)?;
+            host.record_pause();
             let failure = failure.after_attempts(backoff.attempt_number());
             let advice = self.advise_on_manifest_write(repository, bytes.unwrap_or_default(), &failure);
             if !backoff.wait_for_retry(advice).await {
-                return Err(TagPutError::Failed(failure));
+                return Err(fail(failure));
             }
+            host.record_pause();
             last_failure = Some(failure);
         }
     }

@@ -1,7 +1,7 @@
 //! What is known about one registry during a run.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
@@ -93,7 +93,7 @@ pub(in crate::registry) struct RegistryHost {
     /// Whether the last response of the registry came over HTTP/2.
     pub(super) uses_http2: AtomicBool,
     /// Whether any attempt of a request has failed in this run, or the run has waited for late content.
-    has_paused: AtomicBool,
+    pauses: AtomicU64,
     /// When the registry last returned any status. Later runs share this time.
     pub(super) last_answer: Arc<Mutex<Option<Instant>>>,
     /// The last call of [`Self::record_progress`].
@@ -149,7 +149,7 @@ impl RegistryHost {
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::default(),
             uses_http2: AtomicBool::default(),
-            has_paused: AtomicBool::default(),
+            pauses: AtomicU64::default(),
             last_answer: Arc::default(),
             last_progress: Mutex::new(Instant::now()),
             head_reliability: Arc::default(),
@@ -177,7 +177,7 @@ impl RegistryHost {
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::new(self.authentication()),
             uses_http2: AtomicBool::default(),
-            has_paused: AtomicBool::default(),
+            pauses: AtomicU64::default(),
             last_answer: self.last_answer.clone(),
             last_progress: Mutex::new(Instant::now()),
             head_reliability: self.head_reliability.clone(),
@@ -195,13 +195,13 @@ impl RegistryHost {
         }
     }
 
-    /// Records a failure or a wait. Another job may write a tag during it, so earlier reads of tags no longer count.
+    /// Records a failure, or the start or the end of a wait. Another job may write a tag during it, so earlier reads of tags no longer count.
     pub(in crate::registry) fn record_pause(&self) {
-        self.has_paused.store(true, Ordering::Relaxed);
+        self.pauses.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(in crate::registry) fn has_paused(&self) -> bool {
-        self.has_paused.load(Ordering::Relaxed)
+    pub(in crate::registry) fn count_pauses(&self) -> u64 {
+        self.pauses.load(Ordering::Relaxed)
     }
 
     pub(in crate::registry) fn record_head_reliability(&self, seen: HeadReliability) {

@@ -105,6 +105,7 @@ impl Registry {
         self.announce_wait(&reason, validity.min(self.time_left()));
         host.record_pause();
         tokio::time::sleep(delay).await;
+        host.record_pause();
         true
     }
 

@@ -112,8 +112,8 @@ impl Registry {
 
             let reason = format!("the registry has confirmed `{reference}`, but does not return it yet");
             self.announce_wait(&reason, validity.min(self.time_left()));
-            self.host_for(&reference.repository)?.record_pause();
             tokio::time::sleep(delay).await;
+            self.host_for(&reference.repository)?.record_pause();
             found = Box::pin(self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass))
                 .await?;
         }

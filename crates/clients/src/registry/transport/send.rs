@@ -92,6 +92,10 @@ impl Registry {
         request: &RegistryRequest,
         attempts: u32,
     ) -> Result<RegistryResponse, FailedAttempt<RegistryError>> {
+        if attempts > 1 {
+            host.record_pause();
+        }
+
         let outcome = match self.send_once(host, request).await {
             Ok(response) if needs_confirmation(request, &response) => {
                 let confirmed = Box::pin(self.confirm_absence(host, request, &response)).await;

@@ -5,7 +5,6 @@ pub mod ceilings;
 pub(crate) mod compared_release;
 pub mod forge_tags;
 pub mod former_release;
-pub mod later_policy;
 pub mod moves;
 pub mod newest_release;
 pub mod offers;

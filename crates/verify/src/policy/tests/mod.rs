@@ -9,7 +9,6 @@ mod dissents;
 mod explanations;
 mod followed_advice;
 mod heard_builders;
-mod later_policy;
 mod min_sequence;
 mod model_rules;
 mod moved_git_tags;

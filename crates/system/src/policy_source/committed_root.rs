@@ -6,29 +6,26 @@ use std::path::Path;
 use quorate_types::error::Error;
 use quorate_verify::attestation::CommitHash;
 
-use super::commit_files::{CheckoutFolders, CommitFile, CommitFiles, PathEnd};
-use super::committed_policy::PARTIAL_CLONE_HINT;
-use super::git;
+use super::commit_files::{CommitFile, CommitFiles, PathEnd};
+use super::to_git_error;
+use crate::ci::git;
 use crate::files;
 
 /// The content of `path` in a checkout of the `named` commit. `None` for a file on the disk that is the same for the checked-out
 /// commit, such as a download.
-pub async fn read_committed_root(
-    checkout: &CheckoutFolders,
+pub(super) async fn read_committed_root(
     named: CommitFiles<'_>,
     path: &Path,
 ) -> Result<Option<Vec<u8>>, Error> {
     let problem = format!("cannot read `{}` of {}", path.display(), named.describe());
-    let to_read_error = |why: String| Error::undecided(&problem).caused_by(why).hint(PARTIAL_CLONE_HINT);
 
-    let outside = match named.read(path).await {
+    let outside = match named.read(path).await? {
         CommitFile::Content(bytes) => return Ok(Some(bytes)),
         CommitFile::TooLarge => return Err(Error::invalid_request(&problem).caused_by(files::FILE_TOO_LARGE)),
-        CommitFile::Unreadable(why) => return Err(to_read_error(why)),
         CommitFile::Outside(place) => Some(place),
         CommitFile::Missing => None,
     };
-    if !Box::pin(depends_on_checked_out_commit(checkout, named, path)).await.map_err(to_read_error)? {
+    if !Box::pin(depends_on_checked_out_commit(named, path)).await? {
         return Ok(None);
     }
 
@@ -43,19 +40,18 @@ pub async fn read_committed_root(
 }
 
 /// Whether the checked-out commit has the file, or has another link or submodule on the way to it than the `named` commit.
-async fn depends_on_checked_out_commit(
-    checkout: &CheckoutFolders,
-    named: CommitFiles<'_>,
-    path: &Path,
-) -> Result<bool, String> {
+async fn depends_on_checked_out_commit(named: CommitFiles<'_>, path: &Path) -> Result<bool, Error> {
     // After `git init` and `git fetch`, nothing is checked out.
-    let Some(head) = git::find_git_line(&["rev-parse", "--verify", "HEAD"]).await? else { return Ok(false) };
-    let head = head.parse::<CommitHash>().map_err(|error| error.to_string())?;
+    let Some(head) = git::find_git_line(&["rev-parse", "--verify", "HEAD"]).await.map_err(to_git_error)?
+    else {
+        return Ok(false);
+    };
+    let head = head.parse::<CommitHash>().map_err(|error| to_git_error(error.to_string()))?;
 
     // A link that is in no commit can lead to a checked-out file too.
     let on_disk = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     for path in [path, &on_disk] {
-        let end = checkout.at(&head).follow_path(path).await?;
+        let end = named.checkout.at(&head).follow_path(path).await?;
         if matches!(end, PathEnd::File { .. }) || end != named.follow_path(path).await? {
             return Ok(true);
         }

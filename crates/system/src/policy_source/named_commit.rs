@@ -3,33 +3,39 @@
 //! Git prefers a git tag to a branch or a short hash with the same name. The author of a release can create git tags, so
 //! git never gets the name to interpret (invariant 9).
 
-use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::printed_command::quote_for_shell;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 
-use super::git;
+use super::to_git_error;
+use crate::ci::git;
 
 /// Git prints no shorter hashes.
 const MIN_HASH_DIGITS: usize = 7;
 
 /// One meaning of a name.
 pub struct NamedCommit {
-    pub commit: CommitHash,
+    pub(super) commit: CommitHash,
     /// The full ref, unless the name is a hash.
-    pub git_ref: Option<String>,
+    pub(super) git_ref: Option<String>,
+    /// As the user has typed it.
+    name: String,
 }
 
 impl NamedCommit {
     /// The commit of a branch, a hash or a full ref. Fails unless the name has exactly one meaning.
-    pub async fn resolve(name: &str) -> Result<Self, Error> {
+    pub(super) async fn resolve(name: &str) -> Result<Self, Error> {
         let mut meanings = list_commits_with_hash(name).await.map_err(to_git_error)?;
         let remote_branch = split_remote_branch(name).await.map_err(to_git_error)?;
         for git_ref in list_possible_refs(name, remote_branch.is_some()) {
             let Some(git_ref) = follow_head(git_ref).await.map_err(to_git_error)? else { continue };
             let commit = git::find_commit_of_ref(&git_ref).await;
-            meanings.extend(commit.map(|commit| Self { commit, git_ref: Some(git_ref) }));
+            meanings.extend(commit.map(|commit| Self {
+                commit,
+                git_ref: Some(git_ref),
+                name: name.to_owned(),
+            }));
         }
 
         let shown = to_printable_line(name);
@@ -49,9 +55,9 @@ impl NamedCommit {
         }
     }
 
-    /// The day of the commit, in UTC.
-    pub async fn read_date(&self) -> Result<String, Error> {
-        Ok(format_commit_date(git::find_committer_time(&self.commit).await.map_err(to_git_error)?))
+    /// The name, unless it is a hash.
+    pub(super) fn branch_name(&self) -> Option<&str> {
+        self.git_ref.as_ref().map(|_| self.name.as_str())
     }
 
     /// The upstream of a local branch, such as `origin/main`, if it has commits that the branch lacks.
@@ -63,17 +69,6 @@ impl NamedCommit {
         let is_behind = !git::is_ancestor(&git::find_commit_of_ref(&upstream).await?, &self.commit).await;
         is_behind.then(|| upstream.strip_prefix("refs/remotes/").unwrap_or(&upstream).to_owned())
     }
-}
-
-/// The day of a committer time, in UTC.
-pub fn format_commit_date(seconds: Option<u64>) -> String {
-    let time = seconds.and_then(|seconds| Timestamp::from_second(seconds.try_into().ok()?).ok());
-    time.map_or_else(|| "an invalid date".to_owned(), |time| time.strftime("%F").to_string())
-}
-
-/// The error if `git` fails while it looks for the commit.
-pub fn to_git_error(why: String) -> Error {
-    Error::undecided("cannot read the checkout for the policy").caused_by(why)
 }
 
 /// The remote and the branch in a name such as `origin/main`. `origin` always counts as a remote, because hints print it.
@@ -120,7 +115,11 @@ async fn list_commits_with_hash(start: &str) -> Result<Vec<NamedCommit>, String>
     for id in objects.lines() {
         // An annotated git tag has a hash too.
         if git::read_offline_text(&["cat-file", "-t", id]).await? == "commit" {
-            commits.extend(id.parse().ok().map(|commit| NamedCommit { commit, git_ref: None }));
+            commits.extend(id.parse().ok().map(|commit| NamedCommit {
+                commit,
+                git_ref: None,
+                name: start.to_owned(),
+            }));
         }
     }
     Ok(commits)

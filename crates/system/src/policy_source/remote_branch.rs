@@ -1,0 +1,321 @@
+//! The branch with the policy, as its remote has it now (invariant 9).
+//!
+//! Git fetches into a temporary repository, and only gets the checkout's settings for the connection. In the checkout, a
+//! fetch could run hooks of the checked-out commit, and `--depth` would cut off the history of a full clone.
+//!
+//! The download has the folders that the checked-out commit lacks. A file follows when it is read, unless the checkout has it.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use quorate_types::error::Error;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::CommitHash;
+
+use super::checkout::CheckoutFolders;
+use super::commit_files::CommitFiles;
+use super::fetch_error::{FetchStage, to_fetch_error};
+use super::remote_settings::{GitSettings, RemoteSettings, check_git_version};
+use super::temporary_repository::TemporaryRepository;
+use crate::ci::git;
+use crate::git_remote::{check_is_not_web_page, is_certificate_failure, retry_outages, run_with_remote};
+use crate::sync::lock;
+
+const WITHOUT_FILES: &str = "--filter=blob:none";
+/// Otherwise, git would offer the checked-out commit, and the server could leave out a file that a partial clone lacks.
+const OFFER_NOTHING: &str = "fetch.negotiationAlgorithm=noop";
+
+/// How to reach a remote.
+pub struct FetchOptions<'a> {
+    /// For each request to the remote, with its retries.
+    pub time_limit: Duration,
+    /// Certificate authorities in addition to those of git.
+    pub ca_file: Option<&'a Path>,
+    /// Runs before the first request, to begin other work.
+    pub before_request: &'a (dyn Fn() + Sync),
+}
+
+/// A branch of a remote of the current checkout.
+pub(super) struct RemoteBranch {
+    checkout: CheckoutFolders,
+    remote: String,
+    /// `None` for the default branch.
+    branch: Option<String>,
+    settings: RemoteSettings,
+    time_limit: Duration,
+    /// Whether the checkout also has the remote `upstream`, and no option has chosen between the two.
+    may_be_fork: bool,
+    needs_further_authorities: AtomicBool,
+}
+
+/// The last commit of a branch. Dropping it deletes the download.
+pub struct FetchedCommit {
+    source: Arc<RemoteBranch>,
+    /// Such as `origin/main`.
+    name: String,
+    commit: CommitHash,
+    stage: FetchStage,
+    pub(super) repository: TemporaryRepository,
+    read_paths: Mutex<BTreeSet<PathBuf>>,
+    /// The last commit of the branch that is known to have the same files at `read_paths`.
+    last_equal_commit: Mutex<CommitHash>,
+}
+
+/// A branch in the answer of a remote.
+#[derive(Debug, PartialEq, Eq)]
+struct BranchTip {
+    branch: String,
+    commit: CommitHash,
+}
+
+impl RemoteBranch {
+    /// The branch with a name such as `upstream/main`, or else the default branch of `origin`.
+    pub(super) fn select(
+        name: Option<&str>,
+        checkout: CheckoutFolders,
+        settings: &GitSettings,
+        options: &FetchOptions<'_>,
+    ) -> Result<Self, Error> {
+        let may_be_fork = name.is_none() && settings.list_remotes().any(|remote| remote == "upstream");
+        let name = name.unwrap_or("origin/HEAD");
+        let full_name = name.strip_prefix("refs/remotes/").unwrap_or(name);
+
+        // `origin` always counts, so that its absence gets an error of its own.
+        let found = settings.list_remotes().chain(["origin"]).find_map(|remote| {
+            let branch = full_name.strip_prefix(remote)?.strip_prefix('/')?;
+            Some((remote, branch))
+        });
+        let Some((remote, branch)) = found else {
+            let name = to_printable_line(name);
+            return Err(Error::invalid_request(format!(
+                "`--fetch-policy` needs a branch of a remote, and `{name}` is none"
+            ))
+            .hint(
+                "give `--policy-ref` a name such as `origin/main`, or leave it out for the default branch of `origin`",
+            ));
+        };
+
+        Ok(Self {
+            remote: remote.to_owned(),
+            branch: (branch != "HEAD").then(|| branch.to_owned()),
+            settings: settings.select_remote(remote, &checkout, options.ca_file)?,
+            checkout,
+            time_limit: options.time_limit,
+            may_be_fork,
+            needs_further_authorities: AtomicBool::new(false),
+        })
+    }
+
+    pub(super) async fn fetch_first(self: &Arc<Self>) -> Result<FetchedCommit, Error> {
+        check_git_version().await?;
+        self.fetch(FetchStage::First).await
+    }
+
+    async fn fetch(self: &Arc<Self>, stage: FetchStage) -> Result<FetchedCommit, Error> {
+        let objects = self.checkout.find_object_folder().await?;
+
+        // A force push between the two requests can make the second fail, so both are repeated.
+        let attempt = || async {
+            let repository = self.new_repository()?;
+            let Some(tip) = self.list_tip(&repository).await? else { return Ok(None) };
+            repository.create_with_objects_of(&objects, &tip.commit).await?;
+            self.download_folders(&tip.commit, &repository).await?;
+            Ok(Some((tip, repository)))
+        };
+        let fetched = Box::pin(retry_outages(self.time_limit, attempt)).await;
+        let (BranchTip { branch, commit }, repository) = self.require_branch(fetched, stage)?;
+
+        Ok(FetchedCommit {
+            source: self.clone(),
+            name: format!("{}/{branch}", self.remote),
+            last_equal_commit: Mutex::new(commit.clone()),
+            commit,
+            stage,
+            repository,
+            read_paths: Mutex::default(),
+        })
+    }
+
+    fn new_repository(&self) -> Result<TemporaryRepository, Error> {
+        TemporaryRepository::beside_link_to(&self.checkout.repository).map_err(Error::undecided)
+    }
+
+    async fn list_tip(&self, repository: &TemporaryRepository) -> Result<Option<BranchTip>, Error> {
+        let wanted = self.branch.as_ref().map(|branch| format!("refs/heads/{branch}"));
+        // `HEAD` tells a missing branch from an answer without any ref.
+        let list: Vec<&str> =
+            ["ls-remote", "--symref", "origin", "HEAD"].into_iter().chain(wanted.as_deref()).collect();
+
+        let listing = self.send_request(repository, &list).await?;
+        check_is_not_web_page(&listing, &self.settings.url)?;
+        Ok(find_tip(&listing, self.branch.as_deref()))
+    }
+
+    /// Git gets the hash, because it would take a git tag for the name of a missing branch. A server without filters also
+    /// sends the files that have changed since the checked-out commit.
+    async fn download_folders(
+        &self,
+        commit: &CommitHash,
+        repository: &TemporaryRepository,
+    ) -> Result<(), Error> {
+        if repository.has_folders_of(commit).await {
+            return Ok(());
+        }
+
+        if let Some(head) = git::find_head_commit().await
+            && repository.has_folders_of(&head).await
+        {
+            repository.offer_commit(&head).map_err(Error::undecided)?;
+        }
+        let fetch = ["fetch", "--quiet", "--no-tags", "--depth=1", WITHOUT_FILES, "origin", commit.as_str()];
+        self.send_request(repository, &fetch).await.map(drop)
+    }
+
+    /// Git can only replace its authorities, so the further ones get a second attempt.
+    async fn send_request(
+        &self,
+        repository: &TemporaryRepository,
+        arguments: &[&str],
+    ) -> Result<String, Error> {
+        loop {
+            let mut git = repository.new_command(arguments);
+            self.settings.apply_to(&mut git);
+            let has_further_authorities = self.needs_further_authorities.load(Ordering::Relaxed);
+            if has_further_authorities {
+                git.env("GIT_SSL_CAINFO", repository.store_authorities(&self.settings.authority_files)?);
+            }
+
+            let can_repeat = !has_further_authorities && !self.settings.authority_files.is_empty();
+            match run_with_remote(&mut git, self.time_limit).await {
+                Err(error) if can_repeat && is_certificate_failure(&error.to_string()) => {
+                    self.needs_further_authorities.store(true, Ordering::Relaxed);
+                }
+                result => return result,
+            }
+        }
+    }
+
+    fn require_branch<T>(&self, answer: Result<Option<T>, Error>, stage: FetchStage) -> Result<T, Error> {
+        let branch =
+            self.branch.as_ref().map_or("default branch".to_owned(), |branch| format!("branch `{branch}`"));
+        let remote = &self.remote;
+
+        let to_error =
+            |cause| to_fetch_error(&cause, &format!("the {branch} of `{remote}`"), &self.settings, stage);
+        answer.map_err(to_error)?.ok_or_else(|| {
+            Error::invalid_request(to_printable_line(&format!("the remote `{remote}` has no {branch}")))
+                .hint("push the branch with the policy, and name it with `--fetch-policy --policy-ref REMOTE/BRANCH`")
+        })
+    }
+}
+
+impl FetchedCommit {
+    /// The remote and its branch, such as `origin/main`.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Whether `origin` may be a fork, whose policy lags behind that of the remote `upstream`.
+    pub fn may_be_of_fork(&self) -> bool {
+        self.source.may_be_fork
+    }
+
+    pub(super) fn files(&self) -> CommitFiles<'_> {
+        self.source.checkout.at(&self.commit).with_name(Some(&self.name)).with_download(self)
+    }
+
+    /// The commit that the branch has by now.
+    pub async fn fetch_again(&self) -> Result<Self, Error> {
+        Box::pin(self.source.fetch(FetchStage::Repeat)).await
+    }
+
+    /// Asks the remote whether the branch has changed a file that was read from this commit.
+    pub async fn has_later_change(&self) -> Result<bool, Error> {
+        let source = &self.source;
+        let attempt = || async { source.list_tip(&source.new_repository()?).await };
+        let listed = Box::pin(retry_outages(source.time_limit, attempt)).await;
+        if source.require_branch(listed, FetchStage::Repeat)?.commit == *lock(&self.last_equal_commit) {
+            return Ok(false);
+        }
+
+        let later = self.fetch_again().await?;
+        let paths = lock(&self.read_paths).clone();
+        for path in &paths {
+            if self.files().follow_path(path).await? != later.files().follow_path(path).await? {
+                return Ok(true);
+            }
+        }
+        *lock(&self.last_equal_commit) = later.commit;
+        Ok(false)
+    }
+
+    pub(super) fn record_read(&self, path: &Path) {
+        lock(&self.read_paths).insert(path.to_owned());
+    }
+
+    /// Downloads the content with this ID, unless the checkout or an earlier download has it.
+    pub(super) async fn download_missing_file(&self, id: &str) -> Result<(), Error> {
+        if self.repository.has_object(id).await {
+            return Ok(());
+        }
+
+        let fetch = async |wanted: [&str; 4]| {
+            let arguments = [&["-c", OFFER_NOTHING, "fetch", "--quiet", "--no-tags"][..], &wanted].concat();
+            self.source.send_request(&self.repository, &arguments).await.map(drop)
+        };
+        let attempt = || async {
+            match fetch([WITHOUT_FILES, "--no-write-fetch-head", "origin", id]).await {
+                // With version 0 of the protocol, a server can have filters, and still refuse a single file.
+                Err(error) if error.to_string().contains("unadvertised object") => {
+                    fetch(["--no-filter", "--depth=1", "origin", self.commit.as_str()]).await
+                }
+                result => result,
+            }
+        };
+        Box::pin(retry_outages(self.source.time_limit, attempt)).await.map_err(|cause| {
+            to_fetch_error(&cause, &format!("`{}`", self.name), &self.source.settings, self.stage)
+        })
+    }
+}
+
+/// The tip of a branch, or else of the default branch, in the output of `git ls-remote --symref`. That output also has refs that
+/// only end in the wanted name, such as `refs/tags/HEAD`.
+fn find_tip(listing: &str, branch: Option<&str>) -> Option<BranchTip> {
+    let list_values = |name: String| {
+        let refs = listing.lines().filter_map(|line| line.split_once('\t'));
+        refs.filter(move |(_, listed)| *listed == name).map(|(value, _)| value)
+    };
+
+    let name = branch.map_or("HEAD".to_owned(), |branch| format!("refs/heads/{branch}"));
+    // A remote that is itself a checkout can have a git tag checked out. Its `HEAD` then names no branch.
+    let branch = branch
+        .or_else(|| list_values(name.clone()).find_map(|value| value.strip_prefix("ref: refs/heads/")))?;
+    let commit = list_values(name).find_map(|value| value.parse().ok())?;
+    Some(BranchTip { branch: branch.to_owned(), commit })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_exact_name_of_a_branch_counts() {
+        let [branch, trap] = ["a", "b"].map(|digit| digit.repeat(40));
+        let traps = format!(
+            "{trap}\trefs/tags/HEAD\n{trap}\trefs/tags/refs/heads/main\nref: refs/heads/x\trefs/remotes/o/HEAD\n\
+             {trap}\trefs/heads/x/refs/heads/main\n"
+        );
+        let whole = format!("{traps}ref: refs/heads/main\tHEAD\n{branch}\tHEAD\n{branch}\trefs/heads/main\n");
+        let tip = || Some(BranchTip { branch: "main".to_owned(), commit: branch.parse().unwrap() });
+
+        for name in [None, Some("main")] {
+            assert_eq!(find_tip(&whole, name), tip());
+            assert_eq!(find_tip(&traps, name), None);
+            assert_eq!(find_tip(&format!("{trap}\tHEAD\n"), name), None);
+            assert_eq!(find_tip(&format!("ref: refs/tags/main\tHEAD\n{trap}\tHEAD\n"), name), None);
+        }
+    }
+}
