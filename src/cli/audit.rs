@@ -417,7 +417,7 @@ impl AuditArgs {
                 repository,
                 &VerdictPurpose::Verify,
             )?;
-            let expected_commit = self.approval.expected_commit();
+            let expected_commit = self.approval.expect_commit.0.clone();
             Ok(CheckRequest { raised_quorum, expected_commit, ..own.to_request(image)? })
         };
 

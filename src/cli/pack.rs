@@ -88,7 +88,7 @@ impl CliCommand for PackArgs {
                 repository,
                 &VerdictPurpose::Verify,
             )?,
-            commit: self.approval.expected_commit(),
+            commit: self.approval.expect_commit.0.clone(),
             attach: self.attach,
         };
         let trust = &self.approval.rules.trust;

@@ -30,9 +30,6 @@ use super::value_parsers::{
 #[derive(Args)]
 pub(super) struct PolicySourceArgs<Ref: Args = PolicyRefArg> {
     /// Policy file [default: quorate.toml]
-    ///
-    /// Without an option for the policy, `promote`, `publish`, `anchor`, `pack` and `status` read that file from the default
-    /// branch of `origin`. `verify` and `audit` have no default.
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     pub(super) policy: Option<PathBuf>,
     #[command(flatten)]
@@ -63,11 +60,9 @@ pub(super) struct ApprovalArgs {
     /// Require the quorum of this environment, if it is higher than in the policy
     #[arg(long, value_name = "NAME", env = "QUORATE_ENVIRONMENT")]
     environment: Option<String>,
-    /// Accept only an image of this commit, or of `any`
-    ///
-    /// In the CI job of a git tag such as `v1.5.0`, `promote IMAGE:git-v1.5.0` expects the commit of that job by default.
-    #[arg(long, value_name = "COMMIT", env = "QUORATE_EXPECT_COMMIT")]
-    pub(super) expect_commit: Option<ValueOrAny<CommitHash>>,
+    /// Accept only an image of this commit
+    #[arg(long, value_name = "COMMIT", default_value = NO_REQUIREMENT, env = "QUORATE_EXPECT_COMMIT")]
+    pub(super) expect_commit: ValueOrAny<CommitHash>,
 }
 
 impl PolicySourceArgs {
@@ -191,11 +186,6 @@ pub(super) fn check_evidence_from(repositories: &[Repository]) -> Result<(), Err
 }
 
 impl ApprovalArgs {
-    /// The commit of `--expect-commit`.
-    pub(super) fn expected_commit(&self) -> Option<CommitHash> {
-        self.expect_commit.as_ref()?.0.clone()
-    }
-
     /// The quorum that `--environment` and `--quorum` require.
     pub(super) fn resolve_raised_quorum(
         &self,

@@ -22,14 +22,13 @@ pub(super) const DEFAULT_POLICY: &str = "quorate.toml";
 pub(super) struct PolicyRefArg {
     /// Git branch or commit with the policy
     ///
-    /// For example `origin/main`, as the checkout has it. `--policy` is then its path, by default `quorate.toml`.
+    /// For example `origin/main`. `--policy` is then its path, by default `quorate.toml`.
     #[arg(long, value_name = "REF", env = "QUORATE_POLICY_REF")]
     policy_ref: Option<String>,
     /// Read the policy from the git remote
     ///
-    /// The branch is the default branch of `origin`, unless `--policy-ref` names another, such as `upstream/main`. The
-    /// checkout stays unchanged. `promote`, `publish`, `anchor`, `pack`, `status` and `attest` do this by default, if no option
-    /// names a policy.
+    /// It reads the default branch of `origin`, or the branch of `--policy-ref`. Commands that vote, release or show releases do
+    /// so by default.
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_FETCH_POLICY")]
     pub(super) fetch_policy: bool,
 }

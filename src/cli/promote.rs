@@ -44,6 +44,7 @@ use super::timeouts;
 use super::value_parsers::{
     NO_REQUIREMENT, SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_page_url,
 };
+use super::variables::is_variable_set;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::promote::{
     FollowedBranch, PromoteRequest, PromotionPolicy, PromotionProgress, continue_promotion,
@@ -55,12 +56,13 @@ const MAX_TIMED_STEPS: u32 = 10;
 /// Move tags to an image that enough builders approve
 ///
 /// Checks the image like `verify`. Only an approved image gets tags. By default, `latest` follows the newest release, and
-/// version tags never move; `[[image.tag]]` rules in the policy change this.
+/// version tags never move; `[[image.tag]]` rules in the policy change this. In the CI job of the git tag `v1.5.0`, the
+/// candidate `git-v1.5.0` must have the job's commit, unless `--expect-commit` is given.
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 #[command(after_help = "\
 Examples:
-  quorate promote ghcr.io/acme/app:git-v1.4.2 --wait 30m
+  quorate promote ghcr.io/acme/app:git-0123abc --wait 30m
   quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2")]
 pub(super) struct PromoteArgs {
     /// Image, by tag or digest
@@ -94,7 +96,7 @@ pub(super) struct PromoteArgs {
     /// `quorate` also waits for the image's tag, and outlasts outages and rate limits. It does not wait if a builder
     /// dissents. `--timeout` limits each single step.
     ///
-    /// The policy of the remote at the end of the wait decides. A file or a commit that an option names is read once.
+    /// A fetched policy is read again during the wait.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, env = "QUORATE_WAIT")]
     wait: Option<Duration>,
     /// Afterwards, remove this candidate tag. May be repeated
@@ -226,7 +228,7 @@ impl PromoteArgs {
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
         *log_keys = self.records.load_log_keys(log_keys.take(), &policy, destination, session)?;
 
-        let job_commit = self.find_commit_of_job().await;
+        let job_commit = self.find_commit_of_job(session).await;
         let request = PromoteRequest {
             log_keys: log_keys.as_ref(),
             image: self.image.reference.clone(),
@@ -236,7 +238,7 @@ impl PromoteArgs {
             tags: flatten_lists(&self.tags),
             no_attachments: self.no_attachments,
             raised_quorum,
-            commit: self.approval.expected_commit().or(job_commit.clone()),
+            commit: self.approval.expect_commit.0.clone().or(job_commit.clone()),
             git_ref: self.expand_git_ref(&policy.rules_for_repository(destination))?,
             only_versions: Vec::new(),
             // The checkout only tells which votes to wait for.
@@ -345,8 +347,10 @@ impl PromoteArgs {
 
     /// The default of `--expect-commit`: the commit of a CI job that promotes the candidate of its own git tag. That git tag may
     /// have moved since the job began. Other jobs, such as a rollback, promote other commits.
-    async fn find_commit_of_job(&self) -> Option<CommitHash> {
-        if self.approval.expect_commit.is_some() {
+    async fn find_commit_of_job(&self, session: &CommandSession) -> Option<CommitHash> {
+        if is_variable_set("QUORATE_EXPECT_COMMIT")
+            || !session.typed.list_values(&["--expect-commit"]).is_empty()
+        {
             return None;
         }
 

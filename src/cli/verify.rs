@@ -213,7 +213,7 @@ impl VerifyArgs {
                 &image.reference.repository,
                 &VerdictPurpose::Verify,
             )?,
-            expected_commit: self.approval.expected_commit(),
+            expected_commit: self.approval.expect_commit.0.clone(),
             explain_dissent: self.explain_dissent,
         })
     }

@@ -139,8 +139,7 @@ impl AttestArgs {
                 typed.with_image(&self.image, by_digest, &[]),
             ),
             DissentMistake::Rejected(Reason::SignerUnknown, _) => {
-                "sign as a builder that the policy lists. If this policy is out of date, name the current \
-                 one with `--fetch-policy` or `--policy`"
+                "sign as a builder that the policy lists. If the builder is new, push its key to the default branch first"
                     .to_owned()
             }
             DissentMistake::Rejected(reason, _) => {

@@ -104,9 +104,8 @@ pub(super) struct AttestArgs {
     public_key: Option<PathBuf>,
     /// Policy file [default: quorate.toml]
     ///
-    /// Without an option for the policy, `attest` reads that file from the default branch of `origin`. The policy is optional.
-    /// It sets the default of `--transparency`, and `attest` warns if it does not count the vote. With `--votes`, a builder of
-    /// the policy must have signed it.
+    /// It is optional. It sets the default of `--transparency`, and `attest` warns if it does not count the vote. With `--votes`, a
+    /// builder of the policy must have signed it.
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -344,7 +343,7 @@ impl AttestArgs {
             ));
         }
 
-        session.warn(&format!("the vote is not checked with a policy: {error}"));
+        session.warn(&format!("the vote is not checked with a policy: {}", error.to_string_with_causes()));
         Ok(None)
     }
 

@@ -20,8 +20,8 @@ use super::stated_build::StatedBuild;
 use super::vote_content::{VoteInputs, VotedRelease};
 use crate::ops::sign::slot_for_builder;
 
-const UNKNOWN_KEY_HINT: &str = "use the key that the policy lists for your builder, or a newer policy with \
-    `--fetch-policy`. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its \
+const UNKNOWN_KEY_HINT: &str = "use the key that the policy lists for your builder, or push the policy with your new key \
+    to the default branch. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its \
     lines for the policy";
 
 /// The options of `attest`, before anything is read or derived.

@@ -234,7 +234,7 @@ impl Project {
                 "quorate push result-{system} {repository} --tag-commit {commit} --suffix arch --policy {policy} \
                  --descriptor {descriptors}
                  quorate attest {candidate}-{architecture} --builder {builder} --identity-token env:TOKEN \
-                 --result result-{system} --target {target}"
+                 --result result-{system} --target {target} --policy {policy}"
             );
             self.run(Runner::GitHub, &steps, &[("TOKEN", &self.github.token(&job))]).exits(0);
         }
@@ -254,7 +254,7 @@ impl Project {
 
         for (_, system) in [AMD64, ARM64] {
             let attest = format!(
-                "quorate attest {candidate} --key {other}.key --result result-{system} --target {target}"
+                "quorate attest {candidate} --key {other}.key --result result-{system} --target {target} --policy {policy}"
             );
             self.run(Runner::OwnMachine, &attest, &[]).exits(0);
         }

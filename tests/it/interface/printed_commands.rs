@@ -292,7 +292,7 @@ fn the_hints_lead_from_a_mistaken_dissent_to_a_clean_status() {
 }
 
 #[test]
-fn a_vote_is_led_to_the_waiver_on_the_default_branch() {
+fn a_vote_in_the_checkout_of_a_git_tag_gets_the_waiver_of_the_default_branch() {
     let user = start_with_committed_policy();
     user.env.write("app/other", build_image("amd64", "other").docker_archive());
     user.run("quorate attest APP:git-v1.4.3 --key ../home.key --result other --record-dissent").exits(0);
@@ -303,11 +303,10 @@ fn a_vote_is_led_to_the_waiver_on_the_default_branch() {
     user.run(&format!("git switch main\necho '[[waive]]{waiver}' >> quorate.toml")).exits(0);
     run_git(&user.env.path("app"), &["commit", "-q", "-a", "-m", "waiver"]);
 
-    user.run("git checkout v1.4.3").exits(0);
-    let typed = user.run("quorate attest APP:git-v1.4.3 --key ../home.key --result result-amd64");
-    typed.exits(1).notes("(equivocation)").notes("To use the current policy, add `--policy-ref ");
+    user.run("git clone -q --bare . ../forge; git checkout v1.4.3").exits(0);
+    user.run(HOME_VOTE).exits(1).notes("(equivocation)");
 
-    user.run(&format!("{HOME_VOTE} --policy-ref main\ngit switch main\n{promote}")).exits(0);
+    user.run(&format!("git remote add origin ../forge\n{HOME_VOTE}\n{promote}")).exits(0);
     assert_clean_status(&user, "");
 }
 
@@ -373,7 +372,7 @@ fn the_hints_lead_from_a_stolen_key_to_a_clean_status() {
 fn the_hints_lead_from_a_moved_latest_to_a_clean_status() {
     let user = start_with_committed_policy();
     user.assemble_and_vote("1.4.3", &["home"]);
-    user.run("quorate promote APP:git-v1.4.3").exits(0);
+    user.run("git switch -q main\nquorate promote APP:git-v1.4.3").exits(0);
     user.build_version("1.5.0");
     user.assemble_and_vote("1.5.0", &["ci"]);
     let adopt = format!("--adopt {}", user.env.tag_digest("git-v1.5.0").unwrap());
@@ -407,7 +406,7 @@ fn the_hints_lead_from_a_moved_latest_to_a_clean_status() {
 fn promote_and_status_offer_the_same_choice_for_a_tagged_version_without_a_quorum() {
     let user = start_with_committed_policy();
     user.assemble_and_vote("1.4.3", &["home"]);
-    user.run("quorate promote APP:git-v1.4.3").exits(0);
+    user.run("git switch -q main\nquorate promote APP:git-v1.4.3").exits(0);
     user.build_version("1.5.0");
     user.assemble_and_vote("1.5.0", &["ci"]);
     for tag in ["1.5.0", "latest"] {

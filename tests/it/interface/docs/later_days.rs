@@ -201,7 +201,7 @@ since = { "linux/arm64" = 1 }"#;
     reader.add_candidate("1.4.2", &["github", "garnix"]);
     let policy = with_one_platform(&reader.read("quorate.toml"));
 
-    let copy = format!("quorate promote ghcr.io/acme/app:git-v1.4.2 {COPY}");
+    let copy = format!("quorate promote ghcr.io/acme/app:git-v1.4.2 {COPY} --policy quorate.toml");
     reader.write("quorate.toml", &policy.replacen(r#"["linux/amd64"]"#, since, 1));
     reader.run_in_shell(&copy).exits(1).notes("repeat that change (`since`) in this `[[image]]`");
     reader.write("quorate.toml", &policy.replace(r#"["linux/amd64"]"#, since));

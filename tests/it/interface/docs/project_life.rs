@@ -48,10 +48,10 @@ fn each_runbook_works_twice_for_two_people() {
     project.vote_as_stated("1.7.0");
     project.assert_clean("1.6.0");
 
-    // The CI votes again by repeating its jobs, which only have the policy of their git tag.
+    // The CI votes again by repeating its jobs. Only the default branch has its new key.
     project.revoke_key(CI, "github-2");
     for version in project.releases.clone().into_keys() {
-        project.run_ci_job(version).notes("(signer-unknown)");
+        assert!(!project.run_ci_job(version).stderr.contains("signer-unknown"), "{version}");
     }
     // The older releases still lack the builder's vote.
     project.record_new_vote("1.3.0");
