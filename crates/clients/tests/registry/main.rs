@@ -909,13 +909,13 @@ async fn sixteen_concurrent_builders_lose_no_vote() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unknown_manifest_only_shows_a_missing_referrers_api_if_the_manifest_exists() {
+async fn an_image_that_is_deleted_during_a_run_hides_no_referrers_of_another() {
     let bed = start_registry(true);
     let subject = push_subject(&bed);
     let (repository, other) = (repository(&bed), Digest::of(b"other"));
     bed.add_fault(Fault::manifest_unknown().path("/referrers/"));
 
-    for (is_subject_read, requests) in [(false, 2), (true, 1)] {
+    for is_subject_read in [false, true] {
         for registry in [anonymous_client().with_download_cache(), anonymous_client().with_snapshot(None)] {
             if is_subject_read {
                 registry.fetch_manifest(&repository.at_digest(subject.digest)).await.unwrap().unwrap();
@@ -924,7 +924,7 @@ async fn an_unknown_manifest_only_shows_a_missing_referrers_api_if_the_manifest_
             for digest in [subject.digest, other] {
                 registry.fetch_referrers(&repository, digest).await.unwrap();
             }
-            assert_eq!(response_statuses(&bed, "GET", "/referrers/").len(), requests);
+            assert_eq!(response_statuses(&bed, "GET", "/referrers/").len(), 2);
         }
     }
 }

@@ -60,9 +60,9 @@ impl Registry {
             let request_line = request.request_line(&host);
             let response = self.send(&host, request).await?;
             if pages.is_first_page() && means_no_referrers_api(&response) {
-                // GHCR has no such API, and returns `MANIFEST_UNKNOWN` also for an image that it has.
+                let has_seen_subject = self.has_seen_manifest(&repository.at_digest(digest));
                 let may_lack_subject =
-                    is_about_subject(&response) && !self.has_seen_manifest(&repository.at_digest(digest));
+                    is_about_subject(&response) && !is_ghcr_without_api(&host.name, has_seen_subject);
                 host.remember_no_referrers_api(path, may_lack_subject.then_some(digest));
                 return Ok(Referrers::Unsupported);
             }
@@ -139,6 +139,12 @@ fn is_about_subject(response: &RegistryResponse) -> bool {
             .any(|code| matches!(code, OciErrorCode::NameUnknown | OciErrorCode::ManifestUnknown))
 }
 
+/// GHCR has no such API, and returns `MANIFEST_UNKNOWN` also for an image that it has. Another registry may have just deleted
+/// the image, and taking its API for missing would hide the votes and dissents of all other images.
+fn is_ghcr_without_api(host: &str, has_seen_subject: bool) -> bool {
+    host == "ghcr.io" && has_seen_subject
+}
+
 /// The entries of an index.
 ///
 /// They only tell where to look, so unknown fields are ignored, and entries without a usable digest are
@@ -189,6 +195,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_an_image_that_ghcr_has_shows_that_the_api_is_missing() {
+        assert!(is_ghcr_without_api("ghcr.io", true));
+        assert!(!is_ghcr_without_api("ghcr.io", false) && !is_ghcr_without_api("quay.io", true));
+    }
 
     #[test]
     fn lists_of_all_known_registries_are_read() {
