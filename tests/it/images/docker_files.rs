@@ -169,7 +169,7 @@ fn an_image_id_that_is_a_manifest_or_index_signs_nothing() {
 
 #[test]
 fn a_tool_that_pushed_two_platforms_votes_with_its_digest_file() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_rules("agree = \"image\"");
     let release = env.assemble_candidate("git-1", "hello");
     // Jib writes the digest of the index as the image ID, and podman writes the ID of one platform.
     attest_image_id(&env, &release.digest, &[]).shows(snapbox::str![[r#"
