@@ -12,7 +12,6 @@ jobs:
       namespace: cottand
       builder: github
       policy: quorate.toml
-      only-public-source: true # public logs would keep the name of a private repository
 
   release:
     needs: image
