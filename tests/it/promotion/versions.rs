@@ -6,6 +6,29 @@ use snapbox::str;
 use super::steps::{LINE_RULES, follow_hint, preview_and_promote, promote_without_effect, tag_result};
 
 #[test]
+fn a_moved_candidate_tag_releases_no_other_version() {
+    let env = TestEnv::start().with_one_platform();
+    let held_back = env.approved_version("2.0.0", "30");
+    for candidate in ["git-v1.5.0", "git-v2.0.0"] {
+        env.move_tag_by_hand(candidate, &held_back.digest);
+    }
+    let promote = |candidate, more: &[&str]| {
+        env.quorate(&[&["promote", &env.reference(candidate), "-o", "json"], more].concat())
+    };
+
+    for more in [&[][..], &["--tag", "latest"]] {
+        let report = promote("git-v1.5.0", more).exits(1).json();
+        assert_eq!(report["verdict"]["platforms"][0]["builders"][0]["reason"], "version-missing", "{report}");
+    }
+    assert_eq!([env.tag_digest("2.0.0"), env.tag_digest("latest")], [None, None]);
+
+    promote("git-v1.5.0", &["--tag", "2.0.0"]).exits(0);
+    promote("git-v2.0.0", &[]).exits(0);
+    env.promote(&held_back, &[]).exits(0);
+    assert_eq!(env.tag_digest("latest"), Some(held_back.digest));
+}
+
+#[test]
 fn latest_follows_the_final_versions_of_each_form() {
     for [first, prerelease, next, fix] in [
         ["1.7", "1.8-rc1", "1.8", "1.7.1"],

@@ -4,7 +4,9 @@ use quorate_types::oci::Tag;
 
 use super::release::Release;
 use crate::policy::model::ImageRule;
-use crate::policy::model::names::{is_commit_hash, list_versions_at, list_versions_in_tag};
+use crate::policy::model::names::{
+    is_commit_hash, list_commit_words, list_versions_at, list_versions_in_tag,
+};
 use crate::policy::model::version::ReleaseVersion;
 
 /// The fewest hex digits in a tag that are compared with the commits of the votes.
@@ -15,6 +17,20 @@ const MIN_DECIMAL_HASH_DIGITS: usize = 7;
 /// The commit in a candidate tag such as `git-5f1c2d9`, which names it even before its first vote.
 pub fn parse_commit_in_candidate_tag(tag: &Tag) -> Option<&str> {
     tag.as_str().strip_prefix("git-").filter(|digits| is_commit_hash(digits))
+}
+
+/// The version in a candidate tag such as `git-v1.4.2` or `git-web-v1.4.2-alpine`, which names it even before its first vote.
+pub(super) fn parse_version_in_candidate_tag(tag: &Tag, rule: &ImageRule) -> Option<ReleaseVersion> {
+    let name = tag.as_str().strip_prefix("git-")?;
+    let rest = rule.git_tags.strip_prefix_in_image_tag(name).unwrap_or(name);
+    // `git describe` names a later commit after the last git tag, as in `v1.4.2-3-g5f1c2d9`.
+    if rest.split("-g").skip(1).any(|end| list_commit_words(end).next().is_some()) {
+        return None;
+    }
+
+    // The shortest reading leaves out the name of a variant. A single number may be a commit or a build number.
+    let version = list_versions_at(rest, 0).pop()?;
+    (version.has_several_numbers() && !version.is_dashed_date()).then_some(version)
 }
 
 /// A part of a request that names a release.

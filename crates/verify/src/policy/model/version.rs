@@ -191,6 +191,10 @@ impl ReleaseVersion {
         self.numbers.len() < 3 && !self.is_prerelease()
     }
 
+    pub(crate) fn has_several_numbers(&self) -> bool {
+        self.numbers.len() > 1
+    }
+
     /// Whether it is a single number, like a build number.
     pub fn is_single_number(&self) -> bool {
         self.numbers.len() == 1 && !self.is_prerelease()

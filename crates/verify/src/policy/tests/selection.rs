@@ -97,6 +97,39 @@ fn only_a_plain_version_in_the_source_tag_must_fit_the_release() {
 }
 
 #[test]
+fn a_candidate_tag_with_a_version_releases_no_other_version() {
+    const PREFIX: &str = "git_tags = 'viewer/v{version}'";
+    let (other, other_with_prefix) = ("1 v2.0.0 v2.0.0", "1 viewer/v2.0.0 viewer/v2.0.0");
+    for (rules, commit, request, expected) in [
+        ("", other, "from=git-v1.5.0", "short 1"),
+        (LINES, other, "from=git-1.5.0", "short 1"),
+        (LINES, other, "from=git-v1.5.0 tag=latest", "short 1"),
+        ("", other, "from=git-v1.5.0-alpine", "short 1"),
+        ("", other, "from=git-v1.5", "short 1"),
+        ("", other, "from=git-v2.0.0-rc.1", "short 1"),
+        ("", "1 v2.0.0-rc.1 v2.0.0-rc.1", "from=git-v2.0.0", "short 1"),
+        (PREFIX, other_with_prefix, "from=git-viewer-v1.5.0", "short 1"),
+        (PREFIX, other_with_prefix, "from=git-v1.5.0", "short 1"),
+        (PREFIX, other_with_prefix, "from=git-viewer-v2.0.0", "met 1"),
+        ("", other, "from=git-v2.0.0", "met 1"),
+        ("", other, "from=git-v2.0.0-alpine", "met 1"),
+        ("", other, "from=git-v2.0", "met 1"),
+        ("", other, "from=git-v1.5.0 tag=2.0.0", "met 1"),
+        ("", other, "from=git-v1.5.0-3-g1111111", "met 1"),
+        ("", other, "from=git-1111111-py3.12", "met 1"),
+        ("", other, "from=git-main-alpine3.20", "met 1"),
+        ("", other, "from=git-2026-03-16", "met 1"),
+        ("", other, "from=git-57", "met 1"),
+    ] {
+        assert_eq!(
+            judge(rules, &image(&[commit]), &format!("promote {request}")),
+            expected,
+            "{request} of {commit}"
+        );
+    }
+}
+
+#[test]
 fn a_tag_with_a_prefix_names_its_version() {
     let rules = "tag = [{ name = 'web-{version}', rule = 'immutable' }]";
     let image = image(&["1 v1.4.2 v1.4.2", "2 v1.5.0"]);

@@ -4,7 +4,7 @@
 
 use super::ReleaseSelector;
 use crate::policy::decision::release::Release;
-use crate::policy::decision::release_names::ReleaseName;
+use crate::policy::decision::release_names::{ReleaseName, parse_version_in_candidate_tag};
 use crate::policy::model::ImageRule;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::question::CommitHints;
@@ -42,7 +42,20 @@ impl ReleaseSelector<'_> {
             return in_tags;
         }
 
-        Vec::from_iter(self.find_version_of_source(release).or_else(|| self.find_version_of_job(release)))
+        let of_source =
+            self.find_version_of_source(release).or_else(|| self.find_unvoted_version_of_source(release));
+        Vec::from_iter(of_source.or_else(|| self.find_version_of_job(release)))
+    }
+
+    /// The version of a candidate such as `git-v1.5.0`, if the votes only state other versions. Either the candidate tag was
+    /// moved, or 1.5.0 has the images of another release, and no vote yet.
+    fn find_unvoted_version_of_source(&self, release: &Release) -> Option<ReleaseVersion> {
+        let tag = self.hints.source_tag.as_ref()?;
+        if ReleaseName::in_source_tag(tag, self.rule, self.releases).is_some() {
+            return None;
+        }
+        parse_version_in_candidate_tag(tag, self.rule)
+            .filter(|version| has_only_other_versions(release, version))
     }
 
     /// Without a confirmed version, the entry has none, so it cannot have a wrong one.
@@ -72,11 +85,15 @@ impl ReleaseSelector<'_> {
         }
 
         // Before the first vote for its git tag, a job must not derive the tags of another version.
-        let would_release_other =
-            self.expected.named_tags().is_empty() && !release.stated.versions.is_empty();
-        let is_moving = release.version_names.iter().any(|stated| version.equals_or_is_line_of(stated));
-        (would_release_other && !is_moving).then_some(version)
+        let derives_tags = self.expected.named_tags().is_empty();
+        (derives_tags && has_only_other_versions(release, &version)).then_some(version)
     }
+}
+
+/// A moving git tag such as `v1.4` fits each version of its line.
+fn has_only_other_versions(release: &Release, version: &ReleaseVersion) -> bool {
+    !release.stated.versions.is_empty()
+        && !release.version_names.iter().any(|stated| version.equals_or_is_line_of(stated))
 }
 
 fn find_whole_version(name: ReleaseName<'_>, release: &Release) -> Option<ReleaseVersion> {

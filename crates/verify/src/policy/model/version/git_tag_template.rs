@@ -47,6 +47,17 @@ impl GitTagTemplate {
         }
     }
 
+    /// The part of an image tag that follows the prefix of these git tags. An image tag cannot contain `/` or `@`, so jobs
+    /// replace such characters, as in `web-v1.4.2` for `web/v1.4.2`.
+    pub(crate) fn strip_prefix_in_image_tag<'n>(&self, name: &'n str) -> Option<&'n str> {
+        let (before, _) = self.0.as_ref()?;
+        let (prefix, rest) = name.split_at_checked(before.len())?;
+        let is_same = |(own, other): (u8, u8)| {
+            own == other || !own.is_ascii_alphanumeric() && !other.is_ascii_alphanumeric()
+        };
+        before.bytes().zip(prefix.bytes()).all(is_same).then_some(rest)
+    }
+
     /// Whether a check may refuse a mutable tag because of this version. 0.3.0 ordered releases only by these
     /// versions, and the tags that it wrote stay valid.
     ///
