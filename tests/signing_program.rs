@@ -98,13 +98,13 @@ fn vote_with_program() {
 
     // The record of a promotion needs its own key. A builder's key is refused, as it is for key files.
     env.quorate(&["key", "generate", "gate.key"]).exits(0);
-    let promote = ["promote", &release.reference, "--tag", "v1", "--record", "-o", "json"];
+    let promote = ["promote", &release.reference, "--tag", "latest", "--record", "-o", "json"];
     let with = |key: &str| {
         let environment = [("SIGNER_KEY", key), ("QUORATE_PROMOTE_KEY", &key_option())];
         env.quorate_with(&promote, &environment)
     };
     with("github.key").exits(2).fails_with("the record would be signed as the builder `github`");
-    assert_eq!(env.tag_digest("v1"), None);
+    assert_eq!(env.tag_digest("latest"), None);
     assert_eq!(with("gate.key").exits(0).json()["record"]["action"], "attached");
     assert_eq!(env.tag_digest("v1").as_deref(), Some(release.digest.as_str()));
 }

@@ -151,6 +151,8 @@ fn measure_promote(tags: usize) -> Cost {
     let systems = ["x86_64-linux".parse().unwrap()];
     let voters = Voters::new(&env.repository(), 2);
     env.write("quorate.toml", voters.policy(&systems));
+    // The votes state no version, and each run writes another one.
+    env.add_rules("tag = [{ name = '1.*', rule = 'immutable' }, { name = 'latest', rule = 'newest' }]");
     let digest = Runtime::new().unwrap().block_on(voters.release(&registry_client(), &systems, 1, 1));
     let (host, path) = (env.host(), "acme/app");
     let index = client::get_manifest(&host, path, &digest.to_string()).unwrap();

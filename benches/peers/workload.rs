@@ -102,6 +102,7 @@ impl Workload {
         let registry = Registry::start(options.clone());
         let (host, authority) = address_and_certificate(&registry, setting);
         let mut project = PeerProject::new(&host);
+        project.allow_any_version();
         fs::write(project.path("ca.pem"), &authority).unwrap();
         if setting.tls {
             let port = |name: &str| name.strip_prefix('r')?.strip_suffix(DOMAIN)?.parse().ok();
@@ -180,7 +181,7 @@ impl Workload {
                 workload.push(&build.image, architecture);
                 (system, build)
             });
-            let candidate = format!("{}:git-v{version}", project.repository());
+            let candidate = format!("{}:git-v{}", project.repository(), version.replace('.', "-"));
             let sources: Vec<_> = workload.sources(builds.len()).map(|(_, source)| source).collect();
             project.run(0, &["assemble", &candidate, &sources[0], &sources[1]]);
 

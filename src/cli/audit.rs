@@ -23,6 +23,7 @@ use quorate_report::audit::{
 };
 use quorate_report::style::{format_count, quote_for_shell};
 use quorate_report::verdict::VerifiedImage;
+use quorate_report::verdict::describe_repairs;
 use quorate_system::files::manifests;
 use quorate_system::files::manifests::KubernetesManifestFile;
 use quorate_system::{clock, files};
@@ -686,14 +687,19 @@ fn advise_on_refused_image(
     format_for_image: impl Fn(PrintedCommand, &Repository) -> String,
     session: &CommandSession,
 ) -> String {
-    if let Some(tag) = refused.written_name.as_ref().and_then(|name| name.pinned_tag.as_ref())
-        && let Some(Ok(verified)) = audit.judged_by_name.get(image)
-        && verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagVersion)
+    if let Some(Ok(VerifiedImage { verdict, .. })) = audit.judged_by_name.get(image)
+        && verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagVersion)
     {
-        return format!(
-            "the pinned digest is not release `{tag}`. If you have changed the tag of a pinned image, delete \
-             its digest, and pin it again with `--pin`"
-        );
+        if !verdict.repairs.is_empty() {
+            let repairs = describe_repairs(&verdict.repairs);
+            return format!("the votes for `{image}` state no version. {repairs}");
+        }
+        if let Some(tag) = refused.written_name.as_ref().and_then(|name| name.pinned_tag.as_ref()) {
+            return format!(
+                "the pinned digest is not release `{tag}`. If you have changed the tag of a pinned image, delete \
+                 its digest, and pin it again with `--pin`"
+            );
+        }
     }
 
     let commits = session.typed.list_values(&["--expect-commit"]);

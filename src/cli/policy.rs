@@ -17,8 +17,7 @@ use quorate_types::oci::{NixSystem, Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::advice::{
     count_active_operators, warn_of_builders_that_stay_silent, warn_of_excluded_prereleases,
-    warn_of_future_epoch, warn_of_types_with_targets, warn_of_unconfirmed_versions,
-    warn_of_unreachable_quorum,
+    warn_of_future_epoch, warn_of_types_with_targets, warn_of_unreachable_quorum,
 };
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{Policy, TransparencyLevel};
@@ -377,7 +376,6 @@ fn check_policy(
     let report = PolicyCheckReport { policy, image: image.cloned(), cluster, now };
     for rule in report.shown_rules() {
         let warnings = [
-            warn_of_unconfirmed_versions(rule),
             warn_of_unreachable_quorum(&report.policy, rule, now),
             warn_of_types_with_targets(rule),
             warn_of_future_epoch(rule, now),

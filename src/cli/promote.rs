@@ -88,7 +88,7 @@ pub(super) struct PromoteArgs {
     /// Allow tags to leave this unapproved image: a digest, or `previous`. May be repeated
     ///
     /// With `previous`, a tag may leave an image without any vote, with a warning, if that image has the highest version
-    /// tag that the tag accepts, and that version is lower than the release. This value can stay in a workflow.
+    /// below the release that the tag accepts, or is a pre-release of the release. This value can stay in a workflow.
     #[arg(long, value_name = "OLD_IMAGE", env = "QUORATE_ADOPT")]
     adopt: Vec<SeparatedList<AdoptedImage>>,
     /// Wait this long for missing votes, such as `30m`

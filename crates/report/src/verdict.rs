@@ -217,7 +217,7 @@ pub(crate) fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &
     let repairs = if verdict.repairs.is_empty() {
         String::new()
     } else {
-        remind_of_changed_policy(&describe_repairs(verdict))
+        remind_of_changed_policy(&describe_repairs(&verdict.repairs))
     };
     let error = Error::refusal(message);
     let Some((purpose, command)) = suggest_command(verdict, source) else {
@@ -275,9 +275,9 @@ pub(crate) fn may_need_waiver(verdict: &Verdict) -> bool {
 }
 
 /// The changes of the policy that may get the release approved, with each field on its own line.
-pub(crate) fn describe_repairs(verdict: &Verdict) -> String {
+pub fn describe_repairs(repairs: &[PolicyRepair]) -> String {
     let mut text = Vec::new();
-    for PolicyRepair { advice, lines } in &verdict.repairs {
+    for PolicyRepair { advice, lines } in repairs {
         text.push(if lines.is_empty() { advice.clone() } else { format!("{advice}:") });
         text.extend(lines.iter().cloned());
     }

@@ -1,13 +1,16 @@
 //! The `promote` commands that reports and hints print. Only a plan advises a release.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_report::printed_command::{PrintedCommand, UserOptions};
-use quorate_report::promote::{PromoteReport, PromotionOutcome, TagAction};
+use quorate_report::promote::{PromoteReport, PromotionOutcome, SkippedRelease, TagAction, TagReport};
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
+use quorate_verify::policy::plan::{TagPlan, TagStep};
 
+use super::current_tags::ImageUnderTag;
+use super::newer_release::NewerRelease;
 use super::{PromoteArguments, PromotionRun};
 
 /// Builds the `promote` commands for the tags of one repository.
@@ -29,9 +32,7 @@ impl PromotionAdvisor<'_> {
             return None;
         }
 
-        // The promotion of a fix also moves `latest` to the newest release, which would undo a rollback.
-        let advances_other_release =
-            plan.tags.iter().any(|tag| tag.is_before_approved && tag.is_passed_to_newer_release);
+        let leaves_tags_behind = plan.tags.iter().any(TagReport::is_behind);
         // `--ref` only names one version.
         let lacks_versions =
             arguments.git_ref.is_some() && plan.verdict.approval()?.refs_by_version().len() > 1;
@@ -45,7 +46,7 @@ impl PromotionAdvisor<'_> {
         let must_not_search = writes.any(|tag| self.ceilings.is_held(&tag.tag));
 
         let mut arguments = arguments.clone();
-        if advances_other_release || lacks_versions || meets_ceiling {
+        if leaves_tags_behind || lacks_versions || meets_ceiling {
             let own_tags = plan.tags.iter().filter(|tag| tag.points_to_release());
             arguments.tags = own_tags.map(|tag| tag.tag.clone()).collect();
         }
@@ -74,6 +75,33 @@ impl PromotionRun<'_> {
             repository: self.request.destination(),
             user_options: &self.request.user_options,
             ceilings: self.context.ceilings,
+        }
+    }
+
+    /// Gives each tag that is behind a newer release the promotion that moves it there.
+    pub(super) fn note_skipped_releases(
+        &self,
+        tags: &mut [ImageUnderTag],
+        plan: &TagPlan,
+        newer_releases: &BTreeMap<Tag, NewerRelease>,
+    ) {
+        let refused = tags.iter().zip(&plan.steps).filter(|(_, step)| matches!(step, TagStep::Refuse(_)));
+        let behind: BTreeMap<_, _> =
+            refused.filter_map(|(tagged, _)| newer_releases.get_key_value(&tagged.current.tag)).collect();
+
+        for tagged in tags {
+            let Some(newer) = behind.get(&tagged.current.tag) else { continue };
+            let moved = behind.iter().filter(|(_, other)| other.tag == newer.tag).map(|(tag, _)| tag);
+            let promote =
+                PrintedCommand::new("promote", self.request.destination().at_tag(newer.tag.clone()))
+                    .with_options("--votes-from", &self.request.votes_from)
+                    .with_options("--tag", moved);
+
+            tagged.skipped_release = Some(SkippedRelease {
+                tag: newer.tag.clone(),
+                digest: newer.verdict.digest,
+                promotion: self.advisor().complete(promote),
+            });
         }
     }
 

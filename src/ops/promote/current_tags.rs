@@ -9,7 +9,7 @@ use quorate_judge::image_parts::GatheredImage;
 use quorate_judge::log_check::RegistryLogSource;
 use quorate_judge::tagged_release::{PositionVotes, ReleasePosition, TagReader};
 use quorate_judge::version_tags::fetch_tag_digests;
-use quorate_report::promote::UnapprovedImage;
+use quorate_report::promote::{SkippedRelease, UnapprovedImage};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
@@ -29,6 +29,8 @@ pub(super) struct ImageUnderTag {
     pub(super) manifest: Option<Arc<RawManifest>>,
     /// Set if the tag may move away from this image.
     position: Option<ReleasePosition>,
+    /// The newer release, if the plan is refused because this tag is behind it.
+    pub(super) skipped_release: Option<SkippedRelease>,
 }
 
 /// The tags of a promotion, with their plan.
@@ -167,6 +169,7 @@ impl PromotionRun<'_> {
         for (tagged, current) in tags.iter_mut().zip(planner.tags()) {
             tagged.current = current.clone();
         }
+        self.note_skipped_releases(&mut tags, &plan, &newer_releases);
         Ok(PlannedTags { tags, plan, tag_list, newer_releases, failed_search })
     }
 
@@ -287,7 +290,12 @@ impl PromotionRun<'_> {
             };
 
             let current = CurrentTag::new(tag.clone(), *kind, target);
-            images.push(ImageUnderTag { current, manifest: manifest.clone(), position });
+            images.push(ImageUnderTag {
+                current,
+                manifest: manifest.clone(),
+                position,
+                skipped_release: None,
+            });
         }
         images
     }
@@ -318,7 +326,7 @@ impl PromotionRun<'_> {
         list: &RepositoryTagList,
     ) -> Result<Option<Tag>, Error> {
         // An image that the registry blocks has no position, and only its digest adopts it.
-        let ImageUnderTag { current, manifest: Some(image), position: Some(_) } = tagged else {
+        let ImageUnderTag { current, manifest: Some(image), position: Some(_), .. } = tagged else {
             return Ok(None);
         };
         let Some(listed) = list.require_tags()? else { return Ok(None) };

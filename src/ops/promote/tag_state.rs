@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_clients::registry::tag_writer::{self, ChangedTag, ReleaseTagWrite, RollbackResult, TagRollback};
 use quorate_clients::registry::{RawManifest, Registry};
-use quorate_report::promote::{TagAction, TagReport, UnapprovedImage};
+use quorate_report::promote::{SkippedRelease, TagAction, TagReport, UnapprovedImage};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_types::reason::Reason;
@@ -28,6 +28,7 @@ pub(super) struct TagWrite {
     old_manifest: Option<Arc<RawManifest>>,
     is_before_approved: bool,
     unapproved_before: Option<UnapprovedImage>,
+    skipped_release: Option<SkippedRelease>,
     /// The image that the tag is to name.
     target: Arc<ApprovedImage>,
     /// If the tag goes to a newer release than the promoted one: the tag under which that release was found.
@@ -95,6 +96,7 @@ impl TagWrite {
         let mut write = Self {
             is_before_approved: tagged.is_approved(),
             unapproved_before: tagged.explain_unapproved(),
+            skipped_release: tagged.skipped_release,
             before: tagged.current,
             old_manifest: tagged.manifest,
             target: promoted.clone(),
@@ -356,6 +358,7 @@ impl TagWrite {
             is_passed_to_newer_release: false,
             has_left_withdrawn_release: false,
             unapproved_before: self.unapproved_before.clone(),
+            skipped_release: self.skipped_release.clone(),
         }
     }
 

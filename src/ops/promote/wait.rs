@@ -25,6 +25,8 @@ use super::{PromotionEarlyEnd, PromotionRun};
 const PAUSES_PER_WAIT: u32 = 40;
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(15);
+/// A tag that stays behind a newer release for this long is not about to be moved by a parallel job.
+const TAG_BEHIND_FAILS_AFTER: Duration = Duration::from_secs(30);
 
 /// The time that a promotion may wait. Without `--wait`, it is over from the start.
 pub(super) struct PromotionWait<'a> {
@@ -32,6 +34,8 @@ pub(super) struct PromotionWait<'a> {
     start: Instant,
     /// The reason for waiting that was printed last.
     last_reason: String,
+    /// When a tag was first found behind a newer release.
+    behind_since: Option<Instant>,
     interrupt: &'a Interrupt,
     messages: &'a (dyn Messages + Sync),
 }
@@ -46,6 +50,7 @@ impl<'a> PromotionWait<'a> {
             limit: limit.unwrap_or_default(),
             start: Instant::now(),
             last_reason: String::new(),
+            behind_since: None,
             interrupt,
             messages,
         }
@@ -55,6 +60,12 @@ impl<'a> PromotionWait<'a> {
     pub(super) async fn pause_after_report(&mut self, report: &PromoteReport) -> bool {
         if let Some(error) = &report.unfinished {
             return self.pause_after_error(error).await;
+        }
+        // The job of the newer release may be between the write of its version tag and the next one.
+        if let Some(behind) = report.find_blocking_tag_behind() {
+            let reason = format!("`{}` is behind a newer release, whose job may still move it", behind.tag);
+            return self.behind_since.get_or_insert_with(Instant::now).elapsed() < TAG_BEHIND_FAILS_AFTER
+                && self.pause(reason, Duration::ZERO).await;
         }
 
         report.verdict.can_still_reach_quorum()

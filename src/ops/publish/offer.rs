@@ -268,6 +268,7 @@ impl PublishRun<'_> {
     async fn preview(&self, arguments: &PromoteArguments) -> Result<PromoteReport, Error> {
         let context = self.context(&self.request.votes_from, self.request.step_timeout);
         let mut report = Box::pin(preview_promotion(&context, arguments)).await?;
+        report.skip_tags_behind();
         report.unfinished.take().map_or(Ok(report), Err)
     }
 
@@ -309,5 +310,6 @@ fn find_blocking_image(plan: &Result<PromoteReport, Error>, tag: &Tag) -> Option
 
 fn stays_on_newer_release(tag: &TagReport) -> bool {
     tag.is_passed_to_newer_release
+        || tag.is_behind()
         || matches!(tag.refusal, Some((Reason::TagNotNewest | Reason::TagBackwards, _)))
 }

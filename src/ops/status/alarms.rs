@@ -46,6 +46,7 @@ impl StatusRun<'_> {
         let stays_old =
             |tag: &RowTag| tag.is_from_before_votes && list_plans_for_tag(status, &tag.name).next().is_none();
 
+        let checks = status.rows.iter().flat_map(|row| &row.tags).filter_map(|tag| tag.check.as_ref());
         for (row, tag) in list_alarms(status) {
             let Some(check) = &tag.check else { continue };
             let plans: Vec<_> = list_plans_for_tag(status, &tag.name).collect();
@@ -58,6 +59,7 @@ impl StatusRun<'_> {
                 has_other_tag: rows_of_image.flat_map(|row| &row.tags).any(|tag| !tag.is_alarm()),
                 is_from_before_votes: stays_old(tag),
                 has_newer_alarm: row.tags.iter().any(|tag| tag.is_alarm() && !stays_old(tag)),
+                precedes_each_quorum: check.precedes_each_quorum(checks.clone()),
                 withdrawal: approved.find_safe_withdrawal(row),
                 is_public_copy: build.is_some(),
             };

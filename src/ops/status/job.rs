@@ -131,6 +131,7 @@ impl StatusRun<'_> {
                 if let Some(error) = report.unfinished.take() {
                     return Err(error);
                 }
+                report.skip_tags_behind();
 
                 commit_versions.clone_from(&report.verdict.commit_versions);
                 if let Some((git_tags, approval)) = options.forge_tags.as_ref().zip(report.verdict.approval())

@@ -53,11 +53,16 @@ pub(super) fn mark_excused_tags(
         let is_unapproved =
             matches!(row.state, ReleaseState::Waiting | ReleaseState::Unapproved | ReleaseState::Refused);
         let is_unvoted = row.digest.is_some_and(|digest| unvoted_images.contains(&digest));
-        if is_unapproved
-            && is_unvoted
-            && row.release_tags().all(|tag| tag.excuse == Some(Excuse::BeforeVotes))
-        {
+        if !is_unapproved || row.release_tags().any(|tag| tag.excuse != Some(Excuse::BeforeVotes)) {
+            continue;
+        }
+
+        // An old version can share its images, or its whole index, with a release of today.
+        let is_old_version = row.has_votes && row.release_tags().next().is_some();
+        if is_unvoted || is_old_version && !row.tags.iter().any(|tag| is_candidate_tag(&tag.name)) {
             row.state = ReleaseState::Other;
+        } else if is_old_version && row.state == ReleaseState::Unapproved {
+            row.state = ReleaseState::Waiting;
         }
     }
 }

@@ -227,7 +227,7 @@ fn untrusted_text_is_no_command_of_the_runner() {
 
 #[test]
 fn names_in_the_output_of_promote_are_no_commands() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let release = env.assemble_candidate("git-1", "hello");
     // An operator and a file whose names contain commands of the runner.
     let hostile = "##[add-path]/tmp ::set-output name=digest::evil";

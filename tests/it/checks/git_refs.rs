@@ -65,13 +65,9 @@ fn policy_check_prints_full_names_and_the_patterns_of_forges() {
 }
 
 #[test]
-fn policy_check_warns_until_a_tag_rule_compares_versions() {
+fn policy_check_needs_no_tag_rules() {
     let env = TestEnv::start().with_one_platform().with_rules("sources = [\"github.com/acme/app\"]");
-    let check = || env.quorate(&["policy", "check", "quorate.toml", "--strict"]).exits(0);
-
-    let warned = check().notes("has no tag rule with `{version}`");
-    env.edit_policy("quorum", &format!("{}\nquorum", warned.stderr.lines().last().unwrap()));
-    assert_eq!(check().stderr, "");
+    assert_eq!(env.quorate(&["policy", "check", "quorate.toml", "--strict"]).exits(0).stderr, "");
 }
 
 #[test]

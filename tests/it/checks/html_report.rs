@@ -194,7 +194,7 @@ fn a_page_never_shows_an_earlier_result() {
 
 #[test]
 fn a_promotion_and_several_images_are_one_page() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let page = || text_of(&fs::read_to_string(env.path("report.html")).unwrap());

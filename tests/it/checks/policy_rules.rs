@@ -313,7 +313,7 @@ fn an_image_of_an_index_is_judged_by_its_digest_if_the_policy_allows_it() {
 
 #[test]
 fn tags_can_name_a_single_image_without_an_index() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let image = env.push("git-1", "amd64", "hello");
     let (reference, digest) = (env.reference("git-1"), image.manifest_digest.clone());
     env.write_policy(

@@ -384,7 +384,7 @@ fn a_release_that_needs_provenance_moves_no_tag_forward() {
     let output =
         env.quorate(&["promote", &image, "--policy", "case.toml", "--tag", "latest"]).exits(1).stderr;
     assert!(output.contains("hint: vote with `quorate attest`"), "{output}");
-    assert_eq!(promote(&["1.0.0"], 0)["outcome"], "moved");
+    assert_eq!(promote(&["20260105"], 0)["outcome"], "moved");
     env.quorate(&["pack", &image, "--policy", "case.toml", "--out", "pack.json"]).exits(0);
     let digest = env.quorate(&["resolve", &image]).exits(0).stdout;
     let packed = format!("{}/unbound/acme/app@{}", env.host(), digest.trim());

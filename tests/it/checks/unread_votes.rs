@@ -20,7 +20,8 @@ struct MirroredRelease {
 
 impl MirroredRelease {
     fn new() -> Self {
-        let (env, mirror) = (TestEnv::start(), Registry::start(RegistryOptions::default()));
+        let (env, mirror) =
+            (TestEnv::start().with_any_version(), Registry::start(RegistryOptions::default()));
         let release = env.approved_candidate("git-1", "1");
         let mirrored = Self { env, release, mirror };
         let Self { env, release, .. } = &mirrored;

@@ -69,6 +69,10 @@ pub struct Version {
 }
 
 impl Version {
+    pub fn to_final(self) -> Self {
+        Self { is_final: true, ..self }
+    }
+
     pub fn parse(text: &str) -> Option<Self> {
         let numbers = text.trim_end_matches("-rc.1");
         let is_final = numbers == text;

@@ -71,6 +71,37 @@ fn a_program_that_moves_tags_back_is_found() {
     assert!(play_history(&fixtures, &history).breaks(Promise::OnlyAllowedMoves));
 }
 
+/// The fix is refused, and the promotion in its hint works.
+#[test]
+fn a_fix_after_a_rollback_leaves_the_tags_alone() {
+    let [good, broken, fix] = [(0, "1.4.2", 'A'), (1, "1.5.0", 'B'), (2, "1.4.3", 'C')]
+        .map(|(commit, version, content)| build_of(commit, &format!("refs/tags/v{version}"), content));
+    let release = |build| run_jobs(build, [vote_by(0, build), promote_candidate(build)]);
+    let options = [PromoteOption::AllowRollback].into();
+    let rollback = Step::new(good, Action::Promote(Promotion { options, ..Promotion::of_candidate(good) }));
+
+    let steps = [release(good), release(broken), vec![rollback], release(fix)].concat();
+    let playback = play_history(&Fixtures::new(), &History { setup: simple_setup(), steps });
+    let transcript = playback.transcript.join("\n");
+    assert_eq!(playback.violations, [], "{transcript}");
+    assert!(transcript.contains("1.5.0 --tag 1 --tag latest"), "{transcript}");
+}
+
+#[test]
+fn without_tag_rules_a_branch_gets_no_version_tag() {
+    let build = build_of(0, "refs/heads/main", 'A');
+    let promotion = Promotion { tags: vec!["1.4.2".to_owned()], ..Promotion::of_candidate(build) };
+    let by_hand = Action::EditRegistry(RegistryEdit::MoveTag("1.4.2".to_owned()));
+    let steps = run_jobs(
+        build,
+        [vote_by(0, build), Action::Promote(promotion), by_hand, Action::Status(AfterStatus::CleanUp)],
+    );
+    assert_keeps_all_promises(&History {
+        setup: Setup { tag_rules: TagRules::Default, ..simple_setup() },
+        steps,
+    });
+}
+
 /// With a quorum that the model does not know, the program waits for a release that is decided.
 #[test]
 fn a_program_that_waits_without_a_cause_is_found_with_its_output() {

@@ -388,7 +388,8 @@ struct Promotion {
 
 impl Promotion {
     fn new(source_has_api: bool, target_has_api: bool) -> Self {
-        let env = TestEnv::new(RegistryOptions { referrers: source_has_api, ..Default::default() });
+        let env = TestEnv::new(RegistryOptions { referrers: source_has_api, ..Default::default() })
+            .with_any_version();
         let target_registry =
             Registry::start(RegistryOptions { referrers: target_has_api, ..Default::default() });
         let release = env.assemble_candidate("git-1", "hello");

@@ -229,7 +229,7 @@ fn a_trusted_root_without_services_leads_to_votes_without_a_log() {
 
 #[test]
 fn a_preview_without_the_rule_of_a_repository_does_not_ask_for_votes() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let release = env.approved_candidate("git-1", "1");
     env.quorate(&["promote", &release.reference, "--tag", "1.0.0"]).exits(0);
 

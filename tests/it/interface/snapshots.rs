@@ -83,7 +83,7 @@ fn the_reports_about_images() {
 
 #[test]
 fn the_reports_of_a_release() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let release = env.assemble_candidate("git-1", "hello");
     let promote = "promote IMAGE:git-1 --tag 1.4.2,latest";
 

@@ -183,7 +183,11 @@ fn a_tag_that_goes_to_a_newer_release_is_protected_too() {
         log_env.promote(&fix, &["--tag", "1.0.1"]).exits(0);
         env.promote(&new, &["--tag", "1.1.0"]).exits(0);
 
-        let tags = ["--tag", "1.0.1,latest"];
+        // From an approved release, `latest` would not move on.
+        let unvoted = env.assemble_commit("5");
+        env.move_tag_by_hand("latest", &unvoted.digest);
+
+        let tags = ["--tag", "1.0.1,latest", "--adopt", &unvoted.digest];
         if has_key {
             assert_eq!(promote_without_warning(&log_env, &fix, &tags), ["already", "added"]);
         } else {

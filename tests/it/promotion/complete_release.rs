@@ -18,7 +18,7 @@ fn registry_variants() -> [RegistryOptions; 2] {
 #[test]
 fn a_release_goes_through_on_either_kind_of_registry() {
     for options in registry_variants() {
-        let env = TestEnv::new(options);
+        let env = TestEnv::new(options).with_any_version();
         let release = env.assemble_candidate("git-1", "hello");
         let promote = ["promote", &release.reference, "--tag", "latest", "--tag", "1.0.0", "-o", "json"];
 
@@ -272,7 +272,7 @@ fn another_image_under_the_tag_is_refused() {
 
 #[test]
 fn latest_is_the_newest_and_versions_stay() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let release = |name: &str, commit: &str, sequence: &str| {
         let release = env.assemble_candidate(name, name);
         for builder in ["github", "garnix"] {

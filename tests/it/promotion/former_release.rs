@@ -75,7 +75,7 @@ fn a_version_tag_shows_a_newer_release_whose_votes_are_lost() {
 
 #[test]
 fn the_advised_withdrawal_spares_an_image_of_the_promoted_release() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let release = env.approved_candidate("git-1", "1");
     env.push("other-arm64", "arm64", "other");
     let [index, amd64, arm64] = ["git-2", "git-1-amd64", "other-arm64"].map(|tag| env.reference(tag));
@@ -136,7 +136,8 @@ fn the_candidate_tag_of_the_index_is_only_removed_if_the_release_stays() {
             tag_deletion,
             tag_deletion_removes_manifest,
             ..RegistryOptions::default()
-        });
+        })
+        .with_any_version();
         let release = env.approved_candidate("git-1", "1");
         env.promote(&release, &["--tag", "1.0.0,latest", "--untag", "git-1"]).exits(0);
 
@@ -147,7 +148,8 @@ fn the_candidate_tag_of_the_index_is_only_removed_if_the_release_stays() {
 
 #[test]
 fn the_last_lasting_name_of_a_release_stays() {
-    let env = TestEnv::new(RegistryOptions { tag_deletion: true, ..RegistryOptions::default() });
+    let env =
+        TestEnv::new(RegistryOptions { tag_deletion: true, ..RegistryOptions::default() }).with_any_version();
     let release = env.approved_candidate("git-1", "1");
     env.promote(&release, &["--tag", "latest", "--untag", "git-1"]).exits(0).notes("no version tag");
     assert_eq!(env.tag_digest("git-1"), Some(release.digest.clone()));

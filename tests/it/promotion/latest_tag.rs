@@ -53,7 +53,7 @@ fn releases_are_found_by_any_tag_that_the_policy_allows() {
         (by_line, true, ["1.4", "1.5", "1.6"]),
         (by_name, true, ["release-1.4.0", "release-1.5.0", "release-1.6.0"]),
         (forward, false, ["1.4.0", "1.5.0", "1.6.0"]),
-        (String::new(), false, ["1.4.0", "1.5.0", "1.6.0"]),
+        (rule("1.*", "immutable") + &rule("latest", "newest"), false, ["1.4.0", "1.5.0", "1.6.0"]),
     ] {
         let env = TestEnv::start().with_one_platform().with_quorum(1).with_rules(&rules);
         let releases = [("4", "10"), ("5", "20"), ("6", "30")].map(|(minor, sequence)| {
@@ -187,17 +187,14 @@ fn a_higher_quorum_applies_to_every_tag_that_moves() {
 
 #[test]
 fn latest_moves_on_to_a_newer_release_that_only_has_its_version_tag() {
-    for start in ["nothing", "an older release", "an image without votes"] {
+    for start in ["nothing", "an image without votes"] {
         let env = TestEnv::start().with_one_platform().with_quorum(1);
-        let [old, newer, fix] =
-            [("1.4.2", "10"), ("1.5.0", "20"), ("1.4.3", "30")].map(|(version, sequence)| {
-                env.candidate_with_one_vote(&format!("refs/tags/v{version}"), sequence)
-            });
+        let [newer, fix] = [("1.5.0", "20"), ("1.4.3", "30")].map(|(version, sequence)| {
+            env.candidate_with_one_vote(&format!("refs/tags/v{version}"), sequence)
+        });
         let unvoted = env.push("unvoted", "amd64", "from before the policy").manifest_digest;
-        match start {
-            "an older release" => drop(env.promote(&old, &[]).exits(0)),
-            "an image without votes" => drop(env.push("latest", "amd64", "from before the policy")),
-            _ => {}
+        if start != "nothing" {
+            env.push("latest", "amd64", "from before the policy");
         }
         let before = env.tag_digest("latest");
         env.promote(&newer, &["--tag", "1.5.0"]).exits(0);
@@ -234,7 +231,7 @@ fn a_list_of_tags_that_fails_is_not_an_empty_list() {
 fn a_release_outlives_its_candidate_tags() {
     // With only `latest`, the index must outlive its tags, too.
     for tags in ["1.0.0,latest", "latest"] {
-        let env = TestEnv::new(RegistryOptions::gitea());
+        let env = TestEnv::new(RegistryOptions::gitea()).with_any_version();
         // Other tools push only by tag, as earlier versions did.
         let elsewhere = TestEnv::start();
         let release =

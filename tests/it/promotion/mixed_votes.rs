@@ -18,8 +18,7 @@ fn a_version_tag_is_neither_written_nor_approved_until_its_quorum_states_no_othe
 ✗ refused  server1.example/acme/app:2.0.0
   commit 4a44dc153642, sequence 10
   sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
-✗ tag-version: too few votes state the version of `2.0.0`, and the others state
-  another version
+✗ tag-version: too few votes state the version of `2.0.0`
 
 platform     votes         github     garnix     basement
 linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing

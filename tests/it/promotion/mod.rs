@@ -23,6 +23,7 @@ mod promote_to;
 mod promote_wait;
 mod publish;
 mod remote_project;
+mod rollback;
 mod same_commit;
 mod same_image;
 mod steps;

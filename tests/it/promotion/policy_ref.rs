@@ -101,7 +101,7 @@ fn the_named_commit_judges_the_image() {
     for command in [
         "verify APP:git-1",
         "audit ../pod.yaml",
-        "promote APP:git-1 --tag 1.0.0 --dry-run",
+        "promote APP:git-1 --tag latest --dry-run",
         "pack APP:git-1 --out ../pack",
     ] {
         project.run(&format!("quorate {command} --policy-ref refs/tags/v1")).exits(0);
@@ -515,7 +515,7 @@ fn a_project_with_a_policy_is_not_told_to_create_one() {
 #[test]
 fn the_printed_preview_works_for_each_change() {
     let project = Project::start();
-    project.env.approved_candidate("git-1", "1");
+    project.env.approved_version("1.0.0", "1");
     project.run("git switch main; quorate promote APP:git-1 --tag 1.0.0").exits(0);
 
     for (quorum, code) in [(3, 1), (2, 0), (3, 1)] {

@@ -44,16 +44,32 @@ fn an_image_that_is_not_the_previous_release_keeps_its_tag() {
         ("latest", "1.4.1"),
         ("latest 1.4 1", "nightly"),
         ("latest 1.4.0", "1.4.1"),
-        ("latest 1.4.1", "1.5.0"),
+        ("latest 1.4.1 1.5.0", "20.04.1"),
         ("latest 1.5.0", "1.4.1"),
         ("latest 1.4.1 1.5", "nightly"),
-        ("latest 1.4.2-rc.1", "1.4.1"),
+        ("latest 1.4.1-rc.1", "1.4.1"),
+        ("latest 1.5.0-rc.1", "1.4.1"),
         ("latest v1.4.2", "1.4.1"),
     ] {
         let env = start();
         push_old_release(&env, "1", under_latest);
         push_old_release(&env, "2", other);
         assert_refused(&env, &env.approved_version("1.4.2", "10"), "latest");
+    }
+}
+
+#[test]
+fn a_higher_tag_on_another_image_and_a_prerelease_do_not_stop_the_first_release() {
+    for (under_latest, other) in
+        [("latest 1.4.1", "20.04.1"), ("latest 1.4.1", "1.5.0"), ("latest 1.4.2-rc0", "1.4.1")]
+    {
+        let env = start();
+        push_old_release(&env, "1", under_latest);
+        push_old_release(&env, "2", other);
+
+        let release = env.approved_version("1.4.2", "10");
+        env.promote(&release, &PREVIOUS).exits(0);
+        assert_eq!(env.tag_digest("latest"), Some(release.digest), "{under_latest}, {other}");
     }
 }
 

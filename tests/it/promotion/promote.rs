@@ -234,7 +234,7 @@ fn a_tag_stays_if_the_registry_cannot_remove_only_the_tag() {
 
 #[test]
 fn a_tag_that_another_client_moves_before_the_write_is_not_written() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let (first, second) = (env.approved_candidate("git-1", "1"), env.approved_candidate("git-2", "2"));
     let hand = env.assemble_candidate("git-3", "by hand");
     promote_traced(&env, &first, &["--tag", "latest"]).exits(0);
@@ -347,7 +347,8 @@ fn an_index_that_is_replaced_under_its_tag_is_not_what_is_written() {
 
 #[test]
 fn tags_name_one_of_two_concurrent_promotions() {
-    let env = TestEnv::new(RegistryOptions { latency: Duration::from_millis(20), ..Default::default() });
+    let env = TestEnv::new(RegistryOptions { latency: Duration::from_millis(20), ..Default::default() })
+        .with_any_version();
     let (first, second) = (env.approved_candidate("git-1", "1"), env.approved_candidate("git-2", "2"));
     for round in 0..6 {
         let version = format!("1.{round}");
@@ -379,7 +380,7 @@ fn tags_name_one_of_two_concurrent_promotions() {
 
 #[test]
 fn a_version_tag_that_is_taken_during_the_run_is_not_overwritten() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     env.quorate(&["key", "generate", "gate.key"]).exits(0);
     let release = env.approved_candidate("git-1", "1");
     for taken in [true, false] {
@@ -434,7 +435,7 @@ fn tags_are_restored_after_a_timeout() {
 
 #[test]
 fn an_image_whose_tags_are_refused_is_not_an_output() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let (first, second) = (env.approved_candidate("git-1", "1"), env.approved_candidate("git-2", "2"));
     promote_traced(&env, &first, &["--tag", "1.0.0"]).exits(0);
     let outputs = |release: &Release, version: &str, code: i32| {

@@ -180,7 +180,7 @@ fn a_record_is_never_a_vote() {
 
 #[test]
 fn a_release_that_is_not_promoted_has_no_record() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     env.quorate(&["key", "generate", "gate.key"]).exits(0);
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);

@@ -19,6 +19,8 @@ fn write_policy_for(env: &TestEnv, to: &str) {
         format!("repository = \"{to}\"\nnames = [\"{}\"]", env.repository()),
     );
     env.write_policy(env.policy_text(2).replacen(&ours, &theirs, 1));
+    // The votes of these tests state no git tag.
+    env.add_rules("tag = [{ name = '*.*', rule = 'immutable' }, { name = 'latest', rule = 'newest' }]");
 }
 
 fn promote(env: &TestEnv, release: &Release, to: &str, more: &[&str]) -> ProgramOutput {

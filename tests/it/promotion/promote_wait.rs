@@ -33,7 +33,7 @@ fn the_wait_outlasts_outages_in_every_step() {
         (Fault::status(503).path("/tags/list"), "cannot be listed"),
         (Fault::status(503).method("PUT").path("/manifests/latest"), "registry-server-error"),
     ] {
-        let env = TestEnv::start();
+        let env = TestEnv::start().with_any_version();
         let release = env.approved_candidate("git-1", "1");
         env.bed.registry.add_fault(fault);
         let mut waiting = start_waiting(&env, &release.reference, &["--tag", "1.0.0,latest"]);

@@ -678,3 +678,52 @@ fn a_refusal_names_how_a_tag_was_changed() {
     assert_eq!(client::put_manifest(&env.host(), "acme/app", "empty", kind, empty).unwrap(), 201);
     env.quorate(&["verify", &env.reference("empty")]).exits(1).fails_with("platform-missing");
 }
+
+#[test]
+fn a_branch_only_gets_a_version_tag_under_the_printed_rule() {
+    let env = TestEnv::start().with_one_platform();
+    let build = env.approved_ref("refs/heads/main", "10");
+    let refused = env.promote(&build, &["--tag", "1.4.2"]).exits(1).fails_with("tag-version");
+    let rules = refused.stderr.lines().last().unwrap();
+    env.promote(&build, &["--tag", "1.4.2", "--wait", "1s"]).exits(1).notes(rules);
+
+    env.promote(&build, &["--tag", "latest,20260105"]).exits(0);
+    env.move_tag_by_hand("1.4.1", &build.digest);
+    let verify = |image: &str| env.quorate(&["verify", image]);
+    verify(&format!("{}@{}", env.repository(), build.digest)).exits(0);
+    verify(&env.reference("1.4.1")).shows(snapbox::str![[r#"
+--- stdout
+✗ refused  server1.example/acme/app:1.4.1
+  commit 4a44dc153642, sequence 10
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+✗ tag-version: `1.4.1` needs a release of the version in its name, and the votes
+  state no version
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+--- stderr
+error: the image is refused (tag-version)
+
+hint: do not use this image unless the project's current policy approves it. For its maintainers: use the release of that version. To give this image the version, create its git tag, and have each builder build it and attest again with `--ref GIT_TAG`. For another form of git tags, set `git_tags` in the policy. If you changed the tag of a pinned image, delete the digest and pin again. If your builders never vote for git tags, and a version tag may point to any approved image, set this line in `[[image]]` (if the policy is already changed, push and fetch it):
+tag = [{ name = "*.*.*", rule = "immutable" }, { name = "latest", rule = "newest" }]
+To see the releases:
+quorate status server1.example/acme/app
+--- exit code 1
+
+"#]]);
+
+    env.add_rules(rules);
+    env.promote(&build, &["--tag", "1.4.2,latest"]).exits(0);
+    verify(&env.reference("1.4.1")).exits(0);
+}
+
+#[test]
+fn a_git_tag_with_a_prefix_gets_its_version_tag_with_the_printed_line() {
+    let env = TestEnv::start().with_one_platform();
+    let build = env.approved_ref("refs/tags/web-v1.4.2", "10");
+    let refused = env.promote(&build, &["--tag", "1.4.2"]).exits(1).fails_with("tag-version");
+    assert_eq!(refused.stderr.lines().last(), Some("git_tags = \"web-v{version}\""));
+
+    env.add_rules(refused.stderr.lines().last().unwrap());
+    env.promote(&build, &["--tag", "1.4.2"]).exits(0);
+}

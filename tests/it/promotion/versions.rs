@@ -1,6 +1,6 @@
 //! The forms of versions, and promotions whose result may not be the one that the user wants.
 
-use quorate_support::TestEnv;
+use quorate_support::{TestEnv, describe_cell};
 use snapbox::str;
 
 use super::steps::{LINE_RULES, follow_hint, preview_and_promote, promote_without_effect, tag_result};
@@ -18,7 +18,7 @@ fn a_moved_candidate_tag_releases_no_other_version() {
 
     for more in [&[][..], &["--tag", "latest"]] {
         let report = promote("git-v1.5.0", more).exits(1).json();
-        assert_eq!(report["verdict"]["platforms"][0]["builders"][0]["reason"], "version-missing", "{report}");
+        assert_eq!(describe_cell(&report, "linux/amd64", "github"), "rejected version-missing");
     }
     assert_eq!([env.tag_digest("2.0.0"), env.tag_digest("latest")], [None, None]);
 
@@ -191,6 +191,7 @@ fn a_version_followed_by_other_text_keeps_the_tags_that_it_can_get() {
 
     env.release_version("2.0.1", "20");
     let fix = env.approved_ref("refs/tags/v2.0.1.post1", "30");
+    env.promote(&fix, &["--tag", "2.0.1.post2"]).exits(1).fails_with("tag-version");
     for _ in 0..2 {
         env.promote(&fix, &["--tag", "2.0.1.post1,latest"]).exits(0);
     }
@@ -281,7 +282,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.5.0 → 1.4.3 (`--allow-rollback`)
 --- stderr
 note: using the policy `quorate.toml`
-warning: a later promotion, also of a fix for this release, can move `1`, `latest` to a newer release again. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
+warning: a repeated job of a newer release moves `1`, `latest` again, and the job of a fix for this release fails. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 --- exit code 0
 
@@ -302,87 +303,17 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.5.0 → 1.4.3 (`--allow-rollback`)
 --- stderr
 note: using the policy `quorate.toml`
-warning: a later promotion, also of a fix for this release, can move `1`, `latest` to a newer release again. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
+warning: a repeated job of a newer release moves `1`, `latest` again, and the job of a fix for this release fails. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 --- exit code 0
 
 "#]]);
 
-    // The fix would get none of the named tags, so `latest` does not move to 1.5.0 either.
     let fix = env.approved_version("1.4.4", "30");
-    promote_without_effect(&env, &fix, &["--tag", "latest"]).shows(str![[r#"
---- stdout
-✗ not promoted: no tag can name this release  server1.example/acme/app
-  version 1.4.4, commit 624b60c58c9d, sequence 30
-  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
-
-platform     votes         github     garnix     basement
-linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
-linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
-
-= latest  stays on 1.4.3: `1.5.0` is a newer release (tag-not-newest)
---- stderr
-note: using the policy `quorate.toml`
-error: no tag moved: `1.5.0` is a newer release (tag-not-newest)
-
-hint: to move the tag to this release, add `--allow-rollback`
---- exit code 1
-
-"#]]);
-
-    let plan = env.promote(&fix, &["--dry-run", "--quiet"]).exits(0).notes("warning: ").json();
-    let latest = tag_result(&plan, "latest");
-    assert_eq!([&latest["action"], &latest["reason"]], ["skipped", "tag-not-newest"]);
-    assert_eq!([&latest["after"], &latest["afterRealRun"]], [&good.digest, &broken.digest]);
-
-    let [dry, real] = preview_and_promote(&env, &fix, &[]);
-    dry.shows(str![[r#"
---- stdout
-✓ can be promoted (dry run)  server1.example/acme/app
-  version 1.4.4, commit 624b60c58c9d, sequence 30
-  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
-
-platform     votes         github     garnix     basement
-linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
-linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
-
-✓ 1       1.4.3 → 1.5.0 (newer than this release)
-✓ 1.4     1.4.3 → 1.4.4
-✓ 1.4.4   new
-✓ latest  1.4.3 → 1.5.0 (newer than this release)
---- stderr
-note: using the policy `quorate.toml`
-warning: `1`, `latest` would move to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
-quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
---- exit code 0
-
-"#]]);
-    let real = real.shows(str![[r#"
---- stdout
-✓ promoted  server1.example/acme/app
-  version 1.4.4, commit 624b60c58c9d, sequence 30
-  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
-
-platform     votes         github     garnix     basement
-linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
-linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
-
-✓ 1       1.4.3 → 1.5.0 (newer than this release)
-✓ 1.4     1.4.3 → 1.4.4
-✓ 1.4.4   new
-✓ latest  1.4.3 → 1.5.0 (newer than this release)
---- stderr
-note: using the policy `quorate.toml`
-warning: `1`, `latest` moved to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
-quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
---- exit code 0
-
-"#]]);
-    assert_eq!(env.tag_digest("latest"), Some(broken.digest));
-
-    assert_eq!(real.stderr.lines().last(), rollback.stderr.lines().last());
     let withdrawal = follow_hint(&env, &rollback).exits(0).stdout;
     env.add_rules(&withdrawal);
+    env.move_tag_by_hand("1", &broken.digest);
+    env.move_tag_by_hand("latest", &broken.digest);
     let [dry, real] = preview_and_promote(&env, &fix, &[]);
     dry.shows(str![[r#"
 --- stdout
@@ -395,8 +326,8 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 
 ✓ 1       sha256:bbbbbbbbbbbb… → 1.4.4
-= 1.4     already names this release
-= 1.4.4   already names this release
+✓ 1.4     1.4.3 → 1.4.4
+✓ 1.4.4   new
 ✓ latest  sha256:bbbbbbbbbbbb… → 1.4.4
 --- stderr
 note: using the policy `quorate.toml`
@@ -414,8 +345,8 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 
 ✓ 1       sha256:bbbbbbbbbbbb… → 1.4.4
-= 1.4     already names this release
-= 1.4.4   already names this release
+✓ 1.4     1.4.3 → 1.4.4
+✓ 1.4.4   new
 ✓ latest  sha256:bbbbbbbbbbbb… → 1.4.4
 --- stderr
 note: using the policy `quorate.toml`

@@ -84,7 +84,7 @@ fn the_webhook_admits_no_image_during_the_404_of_a_proxy() {
 
 #[test]
 fn a_listed_immutable_tag_that_cannot_be_read_stays() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let first = env.approved_candidate("git-1", "1");
     let second = env.approved_candidate("git-2", "2");
     env.quorate(&["promote", &first.reference, "--tag", "1.0.0"]).exits(0);

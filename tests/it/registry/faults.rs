@@ -39,7 +39,7 @@ fn assert_undecided(env: &TestEnv, reference: &str, cases: &[(&str, FaultAction,
 
 #[test]
 fn errors_of_a_registry_with_the_referrers_api() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let release = env.assemble_candidate("candidate", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let (child, config) = (&release.images[0].manifest_digest, &release.images[0].config_digest);
@@ -97,7 +97,8 @@ fn errors_of_a_registry_with_the_referrers_api() {
 
 #[test]
 fn errors_of_a_registry_without_the_referrers_api() {
-    let env = TestEnv::new(RegistryOptions { referrers: false, ..RegistryOptions::default() });
+    let env =
+        TestEnv::new(RegistryOptions { referrers: false, ..RegistryOptions::default() }).with_any_version();
     let release = env.assemble_candidate("candidate", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let shared =

@@ -5,7 +5,7 @@ use quorate_support::{AMD64, OTHER_NAR_HASH, Release, TestEnv};
 use serde_json::Value;
 
 fn start_with_release(referrers: bool) -> (TestEnv, Release) {
-    let env = TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() });
+    let env = TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() }).with_any_version();
     let release = env.approved_candidate("git-1", "1");
     env.quorate(&["promote", &release.reference, "--tag", "1.0.0,latest"]).exits(0);
     (env, release)

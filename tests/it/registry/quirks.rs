@@ -60,7 +60,7 @@ fn a_vote_that_is_not_listed_is_found() {
 #[test]
 fn votes_of_several_builders_are_found_under_immutable_tags() {
     let options = RegistryOptions { immutable_tags: true, referrers: false, ..Default::default() };
-    let env = TestEnv::new(options);
+    let env = TestEnv::new(options).with_any_version();
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     env.quorate(&["promote", &release.reference, "--tag", "1.0.0"]).exits(0);
@@ -70,7 +70,7 @@ fn votes_of_several_builders_are_found_under_immutable_tags() {
 /// A cache without the referrers API hides the votes of a registry that has this API, because these votes have no tags.
 #[test]
 fn votes_behind_a_cache_are_read_where_the_rule_names_them() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let cache = Registry::start(RegistryOptions { referrers: false, ..Default::default() });
@@ -260,7 +260,7 @@ fn refusal_of_nexus() -> CannedResponse {
 #[test]
 fn votes_and_copies_succeed_if_the_registry_refuses_manifests_that_it_has() {
     for referrers in [true, false] {
-        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() }).with_any_version();
         let release = env.assemble_candidate("git-1", "hello");
         let to = format!("{}/acme/production", env.host());
         let rule = format!("repository = \"{to}\"\nnames = [\"{}\"]", env.repository());

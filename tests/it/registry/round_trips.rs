@@ -95,7 +95,7 @@ fn assemble() {
 #[test]
 fn verify_and_promote() {
     with_meter(|meter| {
-        let env = start_bearer_env(true);
+        let env = start_bearer_env(true).with_any_version();
         let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
         let by_digest = format!("{}@{}", env.repository(), release.digest);
@@ -103,11 +103,11 @@ fn verify_and_promote() {
         meter.assert_cost(&env, &["verify", &by_digest], 14 + 6, 5);
         // 2 platforms × 2 votes, and 3 absent tags. For `latest`, the list of tags is read at the same time.
         // 2 images are stored by digest, while 2 version tags are read again.
-        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 23 + 1 + 6 + 2 + 2, 9);
+        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,1.0"], 23 + 1 + 6 + 2 + 2, 9);
         // Without a mutable tag, all tags are written at once.
         meter.assert_cost(&env, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22 + 6 + 2 + 3, 8);
         // Repeated, the command writes nothing and reads the tags.
-        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 16 + 1 + 6, 5);
+        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,1.0"], 16 + 1 + 6, 5);
     });
 }
 
@@ -204,12 +204,12 @@ fn promote_onto_another_release() {
 #[test]
 fn promote_without_the_referrers_api() {
     with_meter(|meter| {
-        let env = start_bearer_env(false);
+        let env = start_bearer_env(false).with_any_version();
         let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
         let by_digest = format!("{}@{}", env.repository(), release.digest);
         // The referrers list is missing, so the tags of each builder and the shared tag are read, too.
-        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 33 + 1 + 2 + 2, 10);
+        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,1.0"], 33 + 1 + 2 + 2, 10);
     });
 }
 

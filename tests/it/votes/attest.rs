@@ -1056,7 +1056,7 @@ fn attest_warns_before_the_first_bundle_next_to_older_signatures() {
 
 #[test]
 fn an_old_vote_is_renewed_with_the_option() {
-    let env = TestEnv::start();
+    let env = TestEnv::start().with_any_version();
     let aged = env.policy_text(1).replacen("quorum = 1\n", "quorum = 1\nmax_age = \"1h\"\n", 1);
     env.write_policy(aged);
     let release = env.assemble_candidate("git-1", "hello");

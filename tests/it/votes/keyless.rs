@@ -209,17 +209,17 @@ fn three_jobs_release_without_a_key() {
             }
         }
         // The promote job must not sign its record as a builder.
-        let promote = ["promote", &pack, "--tag", "v1", "--record", "--identity-token", "env:JOB_TOKEN"];
+        let promote = ["promote", &pack, "--tag", "latest", "--record", "--identity-token", "env:JOB_TOKEN"];
         let run = keyless.run(log, &promote, &[("JOB_TOKEN", &keyless.own_token())]);
         assert_hidden(&run, &keyless.own_token());
         run.exits(2).fails_with("the record would be signed as the builder `own`");
-        assert_eq!(keyless.env.tag_digest("v1"), None);
+        assert_eq!(keyless.env.tag_digest("latest"), None);
         // A separate job can sign the record.
         let gate = keyless.github.token(&github_job("acme/gate", "promote.yml", MAIN_REF, OTHER_COMMIT));
         let run = keyless.run(log, &[&promote[..], &["-o", "json"]].concat(), &[("JOB_TOKEN", &gate)]);
         assert_hidden(&run, &gate);
         assert_eq!(run.exits(0).json()["record"]["action"], "attached");
-        assert_eq!(keyless.env.tag_digest("v1").as_deref(), Some(release.digest.as_str()));
+        assert_eq!(keyless.env.tag_digest("latest").as_deref(), Some(release.digest.as_str()));
         let size = if log == LogVersion::V1 { keyless.rekor.size() } else { keyless.env.bed.log.size() };
         assert_eq!(size, 7);
         assert_eq!(keyless.env.bed.tsa.request_count(), if log == LogVersion::V1 { 0 } else { 7 });

@@ -23,7 +23,7 @@ struct TufEnv {
 
 impl TufEnv {
     fn new() -> Self {
-        let env = TestEnv::start();
+        let env = TestEnv::start().with_any_version();
         let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
         let tuf = Tuf::start(&env.bed.trusted_root());

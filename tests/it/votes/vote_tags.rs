@@ -102,7 +102,7 @@ fn without_a_folder_for_state_an_invisible_vote_is_an_error() {
 
 #[test]
 fn a_repeated_copy_and_record_write_each_invisible_tag_once() {
-    let (source, target) = (start_env(), start_env());
+    let (source, target) = (start_env().with_any_version(), start_env());
     let policy = source.policy_text(1);
     let names = format!("repository = \"{}\"\nnames = [\"{}\"]", target.repository(), source.repository());
     let release = source.assemble_candidate("git-1", "hello");
@@ -128,7 +128,7 @@ fn a_repeated_copy_and_record_write_each_invisible_tag_once() {
 
 #[test]
 fn a_flood_of_one_vote_hides_neither_the_quorum_nor_a_dissent() {
-    let env = start_env();
+    let env = start_env().with_any_version();
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &TWO_BUILDERS);
     let verify = || env.quorate(&["verify", &release.reference]);

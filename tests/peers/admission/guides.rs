@@ -95,8 +95,7 @@ fn list_unapproved_images(bash: &Path) {
 /// The updaters have Go's regular expressions, with which those of Perl agree for these patterns.
 fn filter_tags_of_a_release() {
     let env = TestEnv::start();
-    let candidate = env.assemble_candidate("git-1", "1");
-    env.attest_all(&candidate, &["github", "garnix"]);
+    let candidate = env.approved_version("1.4.2", "1");
     env.quorate(&["promote", &candidate.reference, "--tag", "1.4.2,1.4,1,latest,1.4.2-cuda"]).exits(0);
     let listed = quorate_bed::client::get(&env.host(), "/v2/acme/app/tags/list", None).unwrap().body;
     let listed: Value = serde_json::from_slice(&listed).unwrap();

@@ -1120,6 +1120,10 @@ class Group:
         return mine and s.st.platform == p
 
 
+def is_final_version(name: str) -> bool:
+    return re.fullmatch(r"v?\d+(?:\.\d+){2,3}", name) is not None
+
+
 def fits_version(name: str, versions: list[Version]) -> bool:
     """Whether a tag names one of the versions, or its line."""
     named = Version(name.removeprefix("v"))
@@ -1145,18 +1149,18 @@ class Commits:
     def find_tag(self, name: str) -> Tag | None:
         """policy.md, "Tags": a final version that no rule matches is compared as without tag rules."""
         tag = self.rule.own(name, False) or self.rule.own(name, True)
-        is_final_version = re.fullmatch(r"v?\d+(?:\.\d+){2,3}", name) is not None
-        return tag or (Tag(DEFAULT_TAGS[1]) if is_final_version and not self.promotes else None)
+        return tag or (Tag(DEFAULT_TAGS[1]) if is_final_version(name) and not self.promotes else None)
 
-    def fits_default_rule(self, g: Group, tag: Tag, name: str) -> bool:
-        """policy.md, "Tags": without tag rules, a version tag names a stated version, or its line."""
-        n = min(self.policy_quorum, self.rule.bar(tag))
-        voted = [other for other in map(Group.as_cast, self.all) if other.states(lambda _: True, n)]
-        if any(other.versions(self.rule, n) for other in voted):
-            return fits_version(name, g.versions(self.rule, min(g.n, self.rule.bar(tag))))
-        if any(other.stated_versions(self.rule) for other in voted):
-            return fits_version(name, g.stated_versions(self.rule))
-        return True
+    def reads_version(self, tag: Tag, name: str) -> bool:
+        """policy.md, "A tag must fit its release": whether a rule without placeholders compares the version."""
+        return tag.name == "a version" or tag.name == name and is_final_version(name)
+
+    def states_version(self, g: Group, tag: Tag, name: str) -> bool:
+        """policy.md, "A tag must fit its release": a git tag without a version confirms its own name."""
+        bare = name.removeprefix("v")
+        own = [ref for ref in (f"refs/tags/{bare}", f"refs/tags/v{bare}") if not version_of(ref, None)]
+        is_own = any(g.accepted_by(tag).states(lambda ref, one=one: ref == one, g.enough(self.rule, tag)) for one in own)
+        return fits_version(name, self.named_versions(g, tag, name)) or self.rule.git_tags is None and is_own
 
     def only_takes_other_versions(self, g: Group, tag: Tag, n: int) -> bool:
         """Whether a tag only accepts the commit for the git tags of versions that the promotion does not name."""
@@ -1172,7 +1176,7 @@ class Commits:
             return "tag-feed"
         if tag.by_version and not self.named_versions(g, tag, name):
             return "tag-version"
-        if tag.name == "a version" and not self.fits_default_rule(g, tag, name):
+        if self.reads_version(tag, name) and not self.states_version(g, tag, name):
             return "tag-version"
         return None
 
@@ -1207,21 +1211,8 @@ class Commits:
 
         return not (g.accepted_by(tag).states(counts, for_refs) and g.states(counts, g.enough(self.rule, tag)))
 
-    def needs_other_version(self, g: Group, tag: Tag, name: str) -> bool:
-        """policy.md, "A tag must fit its release": without tag rules, votes for another version do not count."""
-
-        def counts(ref: str | None) -> bool:
-            version = version_of(ref, self.rule.git_tags)
-            if version is None or fits_version(name, [version]):
-                return True
-            return not self.promotes and self.rule.git_tags is None and len(version.numbers) != 3
-
-        return tag.name == "a version" and not g.states(counts, g.enough(self.rule, tag))
-
     def refusal(self, g: Group, tag: Tag, name: str) -> str | None:
         """Why a tag of the request does not accept the commit."""
-        if self.needs_other_version(g, tag, name):
-            return "tag-version"
         for_refs = g.enough(self.rule, tag) if self.promotes else min(g.n, self.rule.bar(tag))
         is_early = self.is_early(g, tag) or self.needs_early_vote(g, tag, for_refs)
         return self.mismatch(g, tag, name, for_refs) or ("tag-prerelease" if is_early else None)
@@ -1235,7 +1226,7 @@ class Commits:
             (tag.targets is None or g.group[2] in tag.targets)
             and any(map(tag.allows, {None, *refs}))
             and (any(map(tag.takes, named)) or not (versions or tag.by_version))
-            and (tag.name != "a version" or fits_version(name, versions))
+            and (not self.reads_version(tag, name) or fits_version(name, versions))
         )
 
     def rank(self, g: Group) -> tuple:
@@ -1295,23 +1286,7 @@ class Commits:
         if not self.commit and stated == unconfirmed and unnamed.disputed:
             return unnamed
 
-        lines = [
-            name
-            for tag, name in self.requested
-            if tag.name == "a version"
-            and any(
-                self.fits_default_rule(g, tag, name)
-                and fits_version(name, g.stated_versions(self.rule))
-                and not fits_version(name, g.versions(self.rule))
-                for g in selected
-            )
-        ]
-        losing = [
-            g
-            for g in disputed
-            if any(self.is_named(g.version_names(self.rule), name) for name in unconfirmed)
-            or any(fits_version(name, g.version_names(self.rule)) for name in lines)
-        ]
+        losing = [g for g in disputed if any(self.is_named(g.version_names(self.rule), name) for name in unconfirmed)]
         return max(losing, key=self.rank) if losing else None
 
     def limit_to_named(self, g: Group) -> Group:

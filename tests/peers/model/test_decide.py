@@ -769,6 +769,12 @@ class Releases(Case):
             self.expect["tag"] = tag
             self.check(word)
 
+    def test_a_branch_has_no_version_tag_without_tag_rules(self):
+        self.released("refs/heads/main")
+        for tag, word in (("1.4.2", "refused"), ("v1.4", "refused"), ("latest", "met")):
+            self.expect["tag"] = tag
+            self.check(word)
+
     def test_withdrawn(self):
         config = next(iter(self.release.configs))
         self.released("refs/tags/v1.4.2")

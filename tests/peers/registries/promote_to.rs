@@ -29,6 +29,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 
 fn promote_between(from: &RealRegistry, to: &RealRegistry) {
     let project = PeerProject::logged_in_to(from);
+    project.allow_any_version();
     let builds = push_builds(&project, from);
     let candidate = project.candidate();
     let digest = assemble(&project, &candidate)["image"]["digest"].clone();

@@ -156,6 +156,7 @@ fn run_whole_release(registry: &RealRegistry, skopeo: &Path, how: &[&str], layer
     let again = project.run_json(0, &["assemble", &candidate, &arm64, &amd64]);
     assert_eq!(again["image"], assembled["image"], "the same images give the same index");
 
+    project.allow_any_version();
     attest(registry, &project, "github", &builds, &pushed);
     let promote = ["promote", &candidate, "--quorum", "2", "--tag", "latest", "--tag", "1.0.0"];
     let refused = project.run_json(1, &promote);

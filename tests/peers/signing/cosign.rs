@@ -186,6 +186,7 @@ fn attestations_are_votes(registry: &RealRegistry, services: &SigstoreServices, 
     run_successfully(cosign_command(cosign, &project.path("")).arg("generate-key-pair"));
     // cosign has its own format for private keys, so only the public key is shared.
     fs::rename(project.path("cosign.pub"), project.path("garnix.key.pub")).unwrap();
+    project.allow_any_version();
     let promote = ["promote", &candidate, "--tag", "1.0.0"];
     for (build, (_, system)) in builds.iter().zip(ARCHITECTURES) {
         project.attest(0, &candidate, "github", system, build, &[]);

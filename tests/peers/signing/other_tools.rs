@@ -55,6 +55,7 @@ fn find_block(language: &str, text: &str) -> String {
 
 /// Pushes and assembles a candidate, on which two builders vote. Returns its builds.
 fn prepare_release(project: &PeerProject, registry: &RealRegistry) -> Vec<BuiltImage> {
+    project.allow_any_version();
     let builds = push_builds(project, registry);
     assemble(project, &project.candidate());
     for (build, (_, system)) in builds.iter().zip(ARCHITECTURES) {

@@ -76,6 +76,7 @@ fn run_whole_release(
     cosign: &Path,
 ) {
     let project = keyless.project(registry);
+    project.allow_any_version();
     let (image, builds) = assemble_candidate(&project, registry, "one");
     let promote = ["promote", &image, "--tag", "1.0.0"];
     let refused = project.run_json(1, &promote);

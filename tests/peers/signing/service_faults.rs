@@ -126,6 +126,7 @@ impl GatedProxy {
 fn signing_services(registry: &RealRegistry, mut keyless: KeylessServices) {
     let front = Front::proxy_to(registry.host());
     let project = keyless.make_keyless(PeerProject::new(&front.host()));
+    project.allow_any_version();
     let image = format!("{}:one", project.repository());
     let builds = ARCHITECTURES.map(|(architecture, _)| {
         let build = BuiltImage::new(&project.path(""), architecture, "one");
@@ -355,6 +356,7 @@ impl<'a> Release<'a> {
 /// A project for one platform on this registry.
 fn new_project(host: &str) -> PeerProject {
     let project = PeerProject::new(host);
+    project.allow_any_version();
     let policy = fs::read_to_string(project.path("quorate.toml")).unwrap();
     fs::write(project.path("quorate.toml"), policy.replace(", \"linux/arm64\"", "")).unwrap();
     project

@@ -68,6 +68,8 @@ pub struct TestEnv {
     architectures: &'static [&'static str],
     /// The quorum of the initial policy.
     quorum: u32,
+    /// The tag rules of the initial policy, as a line.
+    tag_rules: &'static str,
 }
 
 impl TestEnv {
@@ -85,6 +87,7 @@ impl TestEnv {
             folder: tempfile::tempdir_in(parent).unwrap(),
             architectures: BOTH_ARCHITECTURES,
             quorum: 2,
+            tag_rules: "",
         };
         env.write("root.json", env.bed.trusted_root().to_string());
         write_builder_keys(env.folder());

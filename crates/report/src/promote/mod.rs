@@ -4,6 +4,7 @@ pub(crate) mod json;
 mod notes;
 mod refusal;
 mod render;
+mod skipped_release;
 mod unapproved_image;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ pub use self::json::render_promote_json;
 use self::json::{to_record_json, to_tag_state_json};
 pub use self::notes::RELEASE_LINE_RULES_HINT;
 pub use self::render::{render_promote_html, render_promote_markdown, render_promote_text};
+pub use self::skipped_release::SkippedRelease;
 pub use self::unapproved_image::UnapprovedImage;
 use crate::anchor::LoggedReleaseReport;
 use crate::attachments::AttachmentResult;
@@ -111,6 +113,8 @@ pub struct TagReport {
     pub has_left_withdrawn_release: bool,
     /// The image that the tag named before, if the policy does not approve it.
     pub unapproved_before: Option<UnapprovedImage>,
+    /// The newer release, if the tag is refused because it is behind that release.
+    pub skipped_release: Option<SkippedRelease>,
 }
 
 /// What was copied from another repository. Content that was already there is not counted.

@@ -31,29 +31,10 @@ impl PromoteReport {
         notes
     }
 
-    /// A warning for each risk, and for each release that gets a tag although the request does not name it.
+    /// A warning for each risk.
     pub fn list_warnings(&self) -> Vec<String> {
-        let mut tags_by_release: BTreeMap<(String, Digest), Vec<String>> = BTreeMap::new();
-        for tag in self.tags.iter().filter(|tag| tag.moves_to_newer_release()) {
-            if let Some(image) = tag.after_real_run {
-                tags_by_release
-                    .entry((tag.format_new_release(), image))
-                    .or_default()
-                    .push(format!("`{}`", tag.tag));
-            }
-        }
-
-        let verb = if self.dry_run { "would move" } else { "moved" };
         let mut warnings = self.risks.clone();
         warnings.extend(self.warn_of_previous_releases());
-        for ((release, image), tags) in tags_by_release {
-            warnings.push(format!(
-                "{} {verb} to {release}, the newest approved release. A rollback only lasts with a withdrawal: if \
-                 {release} is broken, withdraw it, and promote again. {}",
-                tags.join(", "),
-                self.advise_on_withdrawal(image)
-            ));
-        }
 
         if matches!(self.outcome(), PromotionOutcome::Moved | PromotionOutcome::Unchanged) {
             warnings.extend(self.list_release_warnings());
@@ -201,7 +182,7 @@ impl PromoteReport {
             // A release log determines which release a tag should name.
             let risk = if self.logged_releases.is_empty() {
                 format!(
-                    "a later promotion, also of a fix for this release, can move {tags} to a newer release again"
+                    "a repeated job of a newer release moves {tags} again, and the job of a fix for this release fails"
                 )
             } else {
                 format!("`verify` refuses {tags} until the newer release is withdrawn")

@@ -8,13 +8,13 @@ use quorate_verify::policy::{Policy, VerdictOutcome};
 
 use super::{PromoteReport, RELEASE_LINE_RULES_HINT, TagReport};
 use crate::printed_command::PrintedCommand;
-use crate::verdict::{refusal_reason_and_hint, to_refusal_error_at};
+use crate::verdict::{describe_repairs, refusal_reason_and_hint, to_refusal_error_at};
 
 impl PromoteReport {
     /// Why the image or one of its tags is refused.
     pub fn to_refusal_error(&self, policy: &Policy) -> Error {
         let Some(error) = to_refusal_error_at(&self.verdict, &self.source) else {
-            return to_tag_refusal_error(self)
+            return to_tag_refusal_error(self, policy)
                 .unwrap_or_else(|| Error::refusal("no tag moved: no tag can name this release"));
         };
 
@@ -33,7 +33,7 @@ impl PromoteReport {
 }
 
 /// Why an approved release has no tag.
-fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
+fn to_tag_refusal_error(report: &PromoteReport, policy: &Policy) -> Option<Error> {
     if report.has_missed_its_version() {
         let problem = match report.malformed_version_tag {
             Some(_) => "the git tag of the votes is no version",
@@ -56,9 +56,18 @@ fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
             error.hint_policy_change(RELEASE_LINE_RULES_HINT)
         }
         (Reason::TagUnverified, Some(_)) => error.add_hint(report.advise_on_unapproved_images()),
+        (Reason::TagBehind, _) => error.hint(report.advise_on_tags_behind()),
         (Reason::TagImmutable, _) => {
             error.hint(build_metadata_hint(report).unwrap_or_else(|| reason.hint().to_owned()))
         }
+        (Reason::TagVersion, _) => match report.verdict.repair_version_tag(policy, tag) {
+            Some(repair) => error.hint(format!(
+                "{}. {}",
+                reason.hint(),
+                remind_of_changed_policy(&describe_repairs(&[repair]))
+            )),
+            None => error.hint(reason.to_refusal_hint()),
+        },
         _ => error.hint(reason.to_refusal_hint()),
     })
 }

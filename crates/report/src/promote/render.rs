@@ -254,7 +254,7 @@ impl TagReport {
     }
 
     /// The release to which the tag is written.
-    pub(super) fn format_new_release(&self) -> String {
+    fn format_new_release(&self) -> String {
         format_release(self.after_version.as_ref(), self.after_real_run).unwrap_or_default()
     }
 }

@@ -325,7 +325,7 @@ impl RefusalSummary {
             reason: of_image.chain(of_votes).next(),
             detail: describe_refusal(verdict),
             lacks_votes: matches!(verdict.outcome, VerdictOutcome::Short),
-            repairs: describe_repairs(verdict),
+            repairs: describe_repairs(&verdict.repairs),
         })
     }
 }

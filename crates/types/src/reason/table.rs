@@ -405,6 +405,11 @@ codes! {
                 cause: "a fix for an older version, or a job that finished late; or one of the two versions is a date, and \
                     the policy has no `git_tags`",
                 fix: "to move the tag to this release, add `--allow-rollback`";
+            TagBehind = "tag-behind",
+                meaning: "The tag would move to a newer approved release, which the request does not name.",
+                cause: "a rollback without a withdrawal, or a promotion of the newer release that has not finished",
+                fix: "withdraw the newer release if it is broken, or else promote it; or leave the tag out with `--tag`",
+                see: "reference/promotion.md#a-fix-after-a-rollback";
             TagUnsettled = "tag-unsettled",
                 meaning: "It could not be checked whether a newer release exists. The tag stays.",
                 cause: "many tags with higher versions that are not valid releases, or a list of tags that cannot be read \
@@ -422,7 +427,7 @@ codes! {
                 fix: "promote each release by its own candidate tag, and only with its own version in `--tag`",
                 see: "concepts/votes.md#one-image-for-several-commits";
             TagVersion = "tag-version",
-                meaning: "The votes do not state the version in the name of the tag.",
+                meaning: "No quorum of votes states the version in the name of the tag.",
                 cause: "another release, votes for a branch or a pre-release, another form of git tags, or a suffix \
                     without a tag rule such as `{version}-alpine`",
                 fix: "use the release of that version. To give this image the version, create its git tag, and have each \

@@ -9,7 +9,6 @@ use quorate_types::oci::NixSystem;
 use super::decision::distinct_builders::count_distinct_builders;
 use super::model::builder::Builder;
 use super::model::git_refs::explain_former_branch;
-use super::model::tag::{TagKind, TagPattern, TagRule};
 use super::model::{ImageRule, Policy};
 
 /// The warnings of each command that loads the policy.
@@ -91,28 +90,6 @@ pub fn warn_of_future_epoch(rule: &ImageRule, now: Timestamp) -> Option<String> 
         "the `epoch` of `{}` is in the future, so no vote from before {epoch} counts",
         rule.repository()
     ))
-}
-
-/// A warning if an image can get a version tag although its quorum does not state this version.
-pub fn warn_of_unconfirmed_versions(rule: &ImageRule) -> Option<String> {
-    let takes_any_version = |tag: &TagRule| {
-        let has_many_names = match &tag.tags {
-            TagPattern::Version => true,
-            TagPattern::Glob(glob) => !glob.is_exact(),
-            TagPattern::Named(_) => false,
-        };
-        has_many_names && tag.kind == TagKind::Immutable && tag.build_filter.accepts_any_ref()
-    };
-
-    let tags = rule.tag_rules();
-    (tags.iter().any(takes_any_version) && !tags.iter().any(TagRule::is_template)).then(|| {
-        format!(
-            "`{}` has no tag rule with `{{version}}`, so an approved commit can get a version that fewer builders than the \
-             quorum state. To prevent that, use these tag rules:\n\
-             tag = [{{ name = \"{{version}}\", rule = \"immutable\" }}, {{ name = \"latest\", rule = \"newest\" }}]",
-            rule.repository()
-        )
-    })
 }
 
 /// A warning for each tag rule whose range of versions excludes the pre-releases that the rule is meant to accept.

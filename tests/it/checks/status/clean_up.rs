@@ -42,7 +42,8 @@ fn add_production(env: &TestEnv) -> String {
 #[test]
 fn the_kept_objects_cover_everything_that_a_release_wrote() {
     for referrers in [true, false] {
-        let env = TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() });
+        let env =
+            TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() }).with_any_version();
         let release = env.approved_candidate("git-1", "1");
         env.promote(&release, &["--tag", "1.0.0"]).exits(0);
         env.quorate(&["pack", &release.reference, "--attach"]).exits(0);

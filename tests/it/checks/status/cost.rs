@@ -42,7 +42,8 @@ fn no_request_is_sent_twice_if_versions_share_their_image() {
 #[test]
 fn a_second_run_downloads_no_manifest_and_trusts_no_file() {
     for referrers in [true, false] {
-        let env = TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() });
+        let env =
+            TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() }).with_any_version();
         env.promote(&env.approved_candidate("git-1", "1"), &["--tag", "1.0.0,latest"]).exits(0);
         let run = || {
             env.bed.registry.clear_requests();

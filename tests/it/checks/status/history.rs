@@ -137,3 +137,42 @@ fn a_dispute_about_an_earlier_release_raises_an_alarm() {
     dissent(&env, &second, "1.4.2", "20");
     assert_alarms(&env, &["1.4.2"]);
 }
+
+#[test]
+fn an_old_version_with_the_images_of_the_first_release_raises_no_alarm() {
+    for has_own_index in [true, false] {
+        let env = TestEnv::start().with_one_platform().with_rules(LINES);
+        let first = env.candidate_with_one_vote("refs/tags/v1.4.2", "10");
+        if has_own_index {
+            env.tag_annotated_copy("1.4.1", &first.digest, "another tool");
+        } else {
+            env.move_tag_by_hand("1.4.1", &first.digest);
+        }
+        let text = read_text(&env);
+        assert!(text.contains("waiting") && !text.contains('✗'), "{text}");
+
+        env.vote(&first, "garnix", "refs/tags/v1.4.2", "10");
+        env.promote(&first, &[]).exits(0);
+        let text = read_text(&env);
+        assert!(text.contains("released") && !text.contains('✗'), "{text}");
+        env.quorate(&["verify", &env.reference("1.4.1")]).exits(1).fails_with("tag-version");
+
+        env.tag_annotated_copy("1.4.3", &first.digest, "a forgery");
+        assert_alarms(&env, &["1.4.3"]);
+    }
+}
+
+#[test]
+fn each_release_that_has_lost_a_vote_to_a_revocation_is_listed_and_none_is_to_be_deleted() {
+    let (env, _) = start_with_history(LINES, ["1.2.0", "1.2.1"]);
+    env.release_version("1.3.1", "30");
+    let newest = env.release_version("1.4.0", "40");
+    env.add_builder_fields("github", "revoked = 'compromised'");
+    env.vote(&newest, "basement", "refs/tags/v1.4.0", "40");
+
+    let text = read_text(&env);
+    for version in ["1.2.0", "1.2.1", "1.3.1"] {
+        assert!(text.contains(&format!("`{version}`")), "{text}");
+    }
+    assert!(!text.contains("not shown") && !text.contains("tag delete"), "{text}");
+}

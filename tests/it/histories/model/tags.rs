@@ -1,7 +1,5 @@
 //! The tag rules (invariants 17, 32 and 33).
 
-use std::collections::BTreeSet;
-
 use super::Image;
 use super::image::ApprovedCommit;
 use crate::histories::git::{Commit, GitRef, Version};
@@ -161,7 +159,7 @@ impl Image {
             _ if self.tag_rules.follows_branch(tag) => accept_if(approved.refs.contains(&GitRef::Main)),
             TagKind::Forward => accept_if(true),
             TagKind::Immutable if self.tag_rules == TagRules::Default => {
-                self.fit_default_version_tag(tag, approved)
+                Self::fit_default_version_tag(tag, approved)
             }
             TagKind::Immutable => accept_if(versions.any(|version| version.to_string() == tag)),
             TagKind::Newest => versions
@@ -177,29 +175,10 @@ impl Image {
         }
     }
 
-    /// Whether a platform has too few votes that state this version or line, or no version.
-    fn needs_vote_for_other_version(&self, name: &str, commit: Commit) -> bool {
-        let fits = |version: Version| version.to_string() == name || version.is_in_line(name);
-        let votes = || self.votes.iter().filter(|vote| vote.commit == commit);
-        votes().any(|first| {
-            let fitting = votes()
-                .filter(|vote| vote.subject == first.subject && vote.git_ref.version().is_none_or(fits));
-            fitting.map(|vote| &vote.builder).collect::<BTreeSet<_>>().len() < self.quorum
-        })
-    }
-
-    /// Without tag rules, a version tag names a version or its line, with an optional `v` and an optional suffix.
-    fn fit_default_version_tag(&self, tag: &str, approved: &ApprovedCommit) -> Fit {
+    /// Without tag rules, a version tag names a version that a quorum states, or its line, with an optional `v` and suffix.
+    fn fit_default_version_tag(tag: &str, approved: &ApprovedCommit) -> Fit {
         let accepted = Fit::Accepted(Position { version: None, commit: approved.commit });
         let name = tag.trim_start_matches('v').trim_end_matches("-alpine");
-        if self.needs_vote_for_other_version(name, approved.commit) {
-            return Fit::Refused;
-        }
-        if self.commits_with_quorum.iter().all(|commit| commit.list_versions().next().is_none()) {
-            let has_pending_version =
-                self.commits_with_quorum.iter().any(|commit| !commit.pending_versions.is_empty());
-            return if has_pending_version { Fit::Unspecified } else { accepted };
-        }
         let fit = |version: Version| match version.to_string() {
             whole if whole == name || version.is_final && version.is_in_line(name) => accepted,
             // `-rc.1` could be a suffix, and a pre-release could belong to its line.

@@ -26,6 +26,8 @@ pub struct Advice {
 #[derive(Clone, Copy, PartialEq)]
 pub enum ShownPlan {
     None,
+    /// A refused promotion has found the newer release that a tag is behind.
+    TagBehind,
     Status,
     /// Only this plan knows the git tags.
     ScheduledJob,
@@ -38,6 +40,7 @@ impl Advice {
         let plan = match &report["repositories"][0] {
             // `publish` prints the remedies of `status`.
             Value::Null if report["check"].is_object() => ShownPlan::Status,
+            Value::Null if outcome.stderr.contains("(tag-behind)") => ShownPlan::TagBehind,
             Value::Null => ShownPlan::None,
             repository if repository["releases"][0]["job"].is_object() => ShownPlan::ScheduledJob,
             _ => ShownPlan::Status,
@@ -112,6 +115,16 @@ pub fn check_advice(
     }
     if *plan == ShownPlan::Status {
         check_no_further_version(before, command, outcome)?;
+    }
+    if *plan == ShownPlan::TagBehind {
+        // A parallel job may have moved the tag since.
+        require!(
+            outcome.is_success(),
+            NextCommandAdvances,
+            "`{command}` has the exit code {:?}",
+            outcome.code
+        );
+        return Ok(());
     }
     check_advance(command, outcome)
 }

@@ -196,11 +196,7 @@ impl Question<'_> {
         let kind = model.classify(tag);
         let others = || model.release_log.iter().filter(|entry| entry.image != image.digest);
         if !kind.is_mutable() {
-            // If the votes state no version, the log can show that the tag belongs to another release.
-            let is_doubtful = kind == TagKind::Immutable
-                && image.list_versions().next().is_none()
-                && others().next().is_some();
-            return if is_doubtful { Answer::Unspecified } else { Answer::Approved };
+            return Answer::Approved;
         }
         // A release that was only promoted to staging does not outdate the tags of production.
         let setup = model.policy.setup;

@@ -43,6 +43,8 @@ pub enum Promise {
     OnlyApprovedWrites,
     /// An immutable tag never moves, and a mutable tag only by its rule (invariants 17 and 18).
     OnlyAllowedMoves,
+    /// A promotion takes no tag from an approved release for a release that it does not name (invariant 17).
+    RollbacksLast,
     /// After exit code 0, each requested tag names the release or a newer one (invariant 19).
     TagsAfterSuccess,
     /// A release keeps its images, whatever happens to the candidate tags (invariant 31).

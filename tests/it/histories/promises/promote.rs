@@ -24,7 +24,7 @@ pub struct Request<'a> {
 enum ExpectedTagChange {
     NamesTheRelease,
     StaysOnNewer,
-    /// Another tag names a newer release. The tag moves there.
+    /// Another tag names a newer release. The tag moves there, because it is not on an approved release.
     Yields,
     Blocked,
     Unspecified,
@@ -183,7 +183,7 @@ impl<'a> Request<'a> {
         let change = current.as_ref().map_or(ExpectedTagChange::NamesTheRelease, |current| {
             self.predict_move(model, release, tag, current)
         });
-        let is_in_place = current.is_some_and(|current| current.digest == release.digest);
+        let is_in_place = current.as_ref().is_some_and(|current| current.digest == release.digest);
         if change != ExpectedTagChange::NamesTheRelease
             || is_in_place
             || self.has(PromoteOption::AllowRollback)
@@ -196,7 +196,25 @@ impl<'a> Request<'a> {
             .filter_map(|(_, digest)| Some(model.find_image(place, digest)?.beside_promoted(release)));
         let is_behind = model.classify(tag).is_mutable()
             && others.any(|image| image.digest != release.digest && image.fit_as_holder(tag) > fit);
-        if is_behind { ExpectedTagChange::Yields } else { change }
+        if !is_behind {
+            return change;
+        }
+        if !current.is_some_and(|current| self.may_be_rolled_back(model, release, tag, &current)) {
+            return ExpectedTagChange::Yields;
+        }
+
+        // Without a higher version tag, the manual does not promise that the newer release is found.
+        let highest = model.find_highest_version_tag(place, tag);
+        let is_found = model.classify(tag) == TagKind::Newest
+            && matches!(fit, Fit::Accepted(Position { version: Some(own), .. }) if Some(own) < highest);
+        if is_found { ExpectedTagChange::Blocked } else { ExpectedTagChange::Unspecified }
+    }
+
+    /// Whether a tag must not go from its `current` image to a release that the request does not name (invariant 17).
+    pub fn may_be_rolled_back(&self, model: &Model, release: &Image, tag: &str, current: &Image) -> bool {
+        !current.is_withdrawn_for(tag) && matches!(current.fit_as_holder(tag), Fit::Accepted(_))
+            || !self.adopted.contains(&current.digest)
+                && self.adopts_as_previous(model, release, tag, current)
     }
 
     /// Whether a tag leaves its `current` image.
@@ -264,12 +282,17 @@ impl<'a> Request<'a> {
 
         // A rival can create a version tag after the process has listed the tags.
         let has_rival = matches!(self.promotion.meanwhile, ConcurrentEvent::Rival { .. });
-        let previous = version_tags
-            .filter(|(version, _)| is_accepted(version) && !own.contains(version))
+        let Some(&new) = own.last() else { return false };
+        let lower: Vec<_> = version_tags
+            .filter(|(version, _)| *version < new && !own.contains(version))
             .map(|(version, digest)| (version, *digest == current.digest))
             .filter(|(_, is_current)| *is_current || !has_rival)
-            .max();
-        previous.is_some_and(|(version, is_current)| is_current && Some(&version) < own.last())
+            .collect();
+
+        let previous = lower.iter().filter(|(version, _)| is_accepted(version)).max();
+        let is_prerelease = |version: Version| version.to_final() == new;
+        previous.is_some_and(|(_, is_current)| *is_current)
+            || lower.iter().any(|&(version, is_current)| is_current && is_prerelease(version))
     }
 
     /// Whether a tag with a higher version than the release names the `current` image.

@@ -31,6 +31,10 @@ pub fn check_tag_write(
 
     let check_move_from = |reference: &str| {
         let holder = model.find_image(*place, reference).map(|holder| holder.beside_promoted(&image));
+        // After its own write, a promotion passes the tag on to the release of a parallel job.
+        if first.is_none() {
+            check_rollback_lasts(model, request, tag, holder.as_ref(), &image)?;
+        }
         check_move(model, request, tag, holder, &image)
     };
     // A registry has no conditional writes. So in a race, a move only has to fit the value that the process saw.
@@ -85,6 +89,22 @@ fn check_approval(model: &Model, request: &Request<'_>, write: &TagWrite, image:
             position.commit.0
         );
     }
+    Ok(())
+}
+
+fn check_rollback_lasts(
+    model: &Model,
+    request: &Request<'_>,
+    tag: &str,
+    from: Option<&Image>,
+    to: &Image,
+) -> CheckResult {
+    let Some((from, release)) = from.zip(request.find_release(model)) else { return Ok(()) };
+    require!(
+        to.digest == release.digest || !request.may_be_rolled_back(model, &release, tag, from),
+        RollbacksLast,
+        "the promotion of {release} moved `{tag}` from {from} to {to}"
+    );
     Ok(())
 }
 

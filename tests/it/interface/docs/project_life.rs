@@ -27,9 +27,9 @@ fn each_runbook_works_twice_for_two_people() {
     project.roll_back("1.2.0", "1.1.0");
     project.assert_clean("1.1.0");
 
-    // 1.0.0 is out of use, so it stays refused from here on.
     project.revoke_key(BUILDER, "garnix-2");
     project.vote_again("1.1.0", "1.1.0");
+    project.vote_again("1.0.0", "1.0.0");
     project.vote_as_stated("1.2.0");
     project.assert_clean("1.1.0");
 
@@ -43,19 +43,19 @@ fn each_runbook_works_twice_for_two_people() {
     project.assert_clean("1.6.0");
 
     project.revoke_key(BUILDER, "garnix-3");
-    project.vote_again("1.6.0", "1.6.0");
-    project.vote_again("1.3.0", "1.3.0");
+    for version in ["1.6.0", "1.3.0", "1.1.0", "1.0.0"] {
+        project.vote_again(version, version);
+    }
     project.vote_as_stated("1.7.0");
+    project.vote_as_stated("1.2.0");
     project.assert_clean("1.6.0");
 
     // The CI votes again by repeating its jobs. Only the default branch has its new key.
     project.revoke_key(CI, "github-2");
     for version in project.releases.clone().into_keys() {
         assert!(!project.run_ci_job(version).stderr.contains("signer-unknown"), "{version}");
+        project.record_new_vote(version);
     }
-    // The older releases still lack the builder's vote.
-    project.record_new_vote("1.3.0");
-    project.record_new_vote("1.6.0");
     project.assert_clean("1.6.0");
 }
 

@@ -15,6 +15,7 @@ const TWO_VOTES: [[&str; 3]; 2] = [["counted", "counted", "missing"]; 2];
 
 pub(super) fn run_whole_release(setup: &RekorV1Project, cosign: &Path) {
     let RekorV1Project { project, registry, log, .. } = setup;
+    project.allow_any_version();
     let (image, builds) = assemble_candidate(project, registry, "one");
     let promote = ["promote", &image, "--quorum", "2", "--tag", "1.0.0"];
 

@@ -78,6 +78,18 @@ impl PeerProject {
         project
     }
 
+    /// Lets a promotion choose the version tag, because the votes of [`Self::attest`] state no git tag.
+    pub fn allow_any_version(&self) {
+        let rules = "tag = [{ name = '*.*', rule = 'immutable' }, { name = 'latest', rule = 'newest' }]";
+        let policy = fs::read_to_string(self.path("quorate.toml")).unwrap();
+        assert!(policy.contains("\nquorum = "), "{policy}");
+        fs::write(
+            self.path("quorate.toml"),
+            policy.replacen("\nquorum = ", &format!("\n{rules}\nquorum = "), 1),
+        )
+        .unwrap();
+    }
+
     /// The file of `docker login`.
     pub fn auth_file(&self) -> PathBuf {
         self.path("config.json")

@@ -16,6 +16,14 @@ impl TestEnv {
         Self { quorum, ..self }
     }
 
+    /// A promotion can choose its version tag, although the votes state no git tag.
+    pub fn with_any_version(self) -> Self {
+        let tag_rules =
+            "tag = [{ name = '*.*', rule = 'immutable' }, { name = 'latest', rule = 'newest' }]\n";
+        self.add_rules(tag_rules);
+        Self { tag_rules, ..self }
+    }
+
     /// [`Self::add_rules`] for a new project.
     pub fn with_rules(self, lines: &str) -> Self {
         self.add_rules(lines);
@@ -80,8 +88,9 @@ impl TestEnv {
         let platforms: Vec<_> = self.architectures.iter().map(|name| format!("linux/{name}")).collect();
         format!(
             "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = {platforms:?}\n\
-             quorum = {quorum}\n{}{}{}",
+             quorum = {quorum}\n{}{}{}{}",
             self.repository(),
+            self.tag_rules,
             builder("github", "GitHub"),
             builder("garnix", "Garnix"),
             builder("basement", "Acme")

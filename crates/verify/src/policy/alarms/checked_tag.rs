@@ -49,6 +49,11 @@ pub(super) struct RefusedImage {
     /// Set if the replacement of revoked votes helps to end the alarm.
     revoked_votes: Option<Box<RevokedVotes>>,
     only_lacks_revoked_votes: bool,
+    pub(super) before_revocation: Option<ReleaseBeforeRevocation>,
+    /// The lowest version of the reported release, if it is above the tag's, and the image is neither disputed nor withdrawn.
+    pub(super) later_version: Option<ReleaseVersion>,
+    /// Whether the policy withdraws each voted release of the image, by digest or by `min_sequence`.
+    is_given_up: bool,
     has_expired_quorum: bool,
     pub(super) is_withdrawn_by_digest: bool,
     /// The versions that a quorum states, that fit the tag, and that are withdrawn by digest or by `min_sequence`.
@@ -61,6 +66,14 @@ pub(super) struct RefusedImage {
     pub(super) has_needed_statements: bool,
     /// Whether only the tag is wrong, because the image has the quorum for another release that is not withdrawn.
     is_other_release: bool,
+}
+
+/// The release of a tag that is not withdrawn, if its revoked votes counted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReleaseBeforeRevocation {
+    Approved,
+    /// Either a release under a lower quorum, or a forgery with the stolen key.
+    LackedVotes,
 }
 
 impl CheckedTag {
@@ -90,6 +103,12 @@ impl CheckedTag {
             let had_no_alarm = before.refusal.is_none() || is_withdrawn && before.is_withdrawn_release();
             image.only_lacks_revoked_votes = had_no_alarm && revoked.are_only_gap();
             if !is_withdrawn {
+                image.before_revocation = match &before.refusal {
+                    None => Some(ReleaseBeforeRevocation::Approved),
+                    Some(refused) if refused.is_other_release || refused.is_given_up => None,
+                    Some(_) => matches!(verdict.outcome, VerdictOutcome::Short)
+                        .then_some(ReleaseBeforeRevocation::LackedVotes),
+                };
                 image.cause = RefusalCause::TooFewVotes(Some(revoked.reason));
             }
             image.revoked_votes = Some(Box::new(revoked));
@@ -160,6 +179,22 @@ impl CheckedTag {
         self.refusal.as_ref().is_some_and(|image| image.only_lacks_revoked_votes)
     }
 
+    /// Whether the version in the name is below each version tag that has its quorum, or had it before a revocation.
+    pub fn precedes_each_quorum<'a>(&self, tags: impl IntoIterator<Item = &'a Self>) -> bool {
+        let had_quorum = |tag: &&Self| {
+            let is_approved =
+                |image: &RefusedImage| image.before_revocation == Some(ReleaseBeforeRevocation::Approved);
+            tag.kind == TagKind::Immutable && tag.refusal.as_ref().is_none_or(is_approved)
+        };
+        let mut versions = tags.into_iter().filter(had_quorum).filter_map(|tag| tag.version_in_name.as_ref());
+        self.version_in_name.as_ref().is_some_and(|own| versions.all(|version| own < version))
+    }
+
+    /// Whether the tag has a revoked vote, and the policy has not given its release up.
+    pub(super) fn has_lost_vote_to_revocation(&self) -> bool {
+        self.refusal.as_ref().is_some_and(|image| image.revoked_votes.is_some() && !image.is_given_up)
+    }
+
     /// Whether the quorum of the tag is only short because of `verify_max_age`.
     pub fn has_expired_quorum(&self) -> bool {
         self.refusal.as_ref().is_some_and(|image| image.has_expired_quorum)
@@ -169,6 +204,7 @@ impl CheckedTag {
     pub fn record_refusal_by_log(&mut self) {
         if let Some(image) = &mut self.refusal {
             image.only_lacks_revoked_votes = false;
+            image.before_revocation = None;
         }
     }
 
@@ -277,6 +313,10 @@ impl TagCheck<'_> {
             cause: RefusalCause::find(verdict, evidence, is_withdrawn_by_digest),
             revoked_votes: None,
             only_lacks_revoked_votes: false,
+            before_revocation: None,
+            is_given_up: is_withdrawn_by_digest
+                || !self.voted.is_empty() && self.voted.iter().all(|release| release.is_withdrawn),
+            later_version: self.find_later_version(),
             has_expired_quorum: verdict.has_expired_quorum(),
             is_withdrawn_by_digest,
             withdrawn_versions: withdrawn_versions.collect(),
@@ -286,6 +326,19 @@ impl TagCheck<'_> {
             is_other_release: verdict.refusals.iter().all(|refusal| is_about_tag(refusal.reason))
                 && valid.iter().any(|release| !self.is_named_after(release)),
         }
+    }
+
+    fn find_later_version(&self) -> Option<ReleaseVersion> {
+        let Self { rules, name, verdict, .. } = *self;
+        let in_name = NameGuess::new(name, rules).into_promised_version()?;
+        let is_later =
+            |version: &ReleaseVersion| *version > in_name && !is_tag_named_after(name, version, rules);
+
+        let is_withdrawn = verdict.refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn)
+            || self.voted.iter().any(|release| release.is_withdrawn);
+        let is_only_later =
+            !is_withdrawn && !verdict.has_any_dispute() && verdict.commit_versions.iter().all(is_later);
+        verdict.commit_versions.iter().min().filter(|_| is_only_later).cloned()
     }
 
     fn is_named_after(&self, release: &VotedRelease) -> bool {

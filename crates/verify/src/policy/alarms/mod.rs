@@ -56,7 +56,7 @@ pub enum Excuse {
     BelowMinSequence(ReleaseVersion),
     /// This version was released before the quorum was raised.
     BelowQuorum(ReleaseVersion),
-    /// The image is from before the first vote, or has the build number of another job.
+    /// The version is from before the first vote, or the tag has the build number of another job.
     BeforeVotes,
 }
 
@@ -96,7 +96,8 @@ pub fn find_excuses(repository: &CheckedRepository<'_>) -> TagExcuses {
             repository.unvoted_images.contains(&image) && before_votes.len() == tags.len();
 
         for tag in &tags {
-            let excuse = (is_from_before_votes.then_some(Excuse::BeforeVotes))
+            let is_old = is_from_before_votes || judge.is_old_tag_of_later_image(tag);
+            let excuse = (is_old.then_some(Excuse::BeforeVotes))
                 .or_else(|| judge.excuse_as_withdrawn(tag))
                 .or_else(|| judge.excuse_as_below_quorum(tag, &earlier_versions));
             excuses.by_tag.extend(excuse.map(|excuse| (tag.name.clone(), excuse)));
@@ -196,6 +197,11 @@ impl<'a> ExcuseJudge<'a> {
         let (in_name, image) = tag.to_versioned_refusal()?;
         let is_in_name = |version: &ReleaseVersion| is_tag_named_after(&tag.name, version, rules);
 
+        // A revocation also moves the limit, so a release that has lost a vote would look old.
+        if tag.has_lost_vote_to_revocation() {
+            return None;
+        }
+
         let version = *earlier.iter().rfind(|version| is_in_name(version))?;
         // If a quorum has released the withdrawn version, its line may have a valid release that was not read.
         let lacks_quorum = image.only_lacks_votes && image.withdrawn_versions.is_empty();
@@ -211,6 +217,19 @@ impl<'a> ExcuseJudge<'a> {
         };
         (is_version_tag || !self.approved.iter().any(could_have_tag))
             .then(|| Excuse::BelowQuorum(version.clone()))
+    }
+
+    /// Whether an old tag only has votes because a release of today has the same images. For example, the commit that added the
+    /// policy may have changed no source.
+    fn is_old_tag_of_later_image(&self, tag: &CheckedTag) -> bool {
+        let Some((version, image)) = tag.to_versioned_refusal() else { return false };
+
+        let is_old_version = tag.kind == TagKind::Immutable
+            && !self.repository.has_unreadable_release
+            && self.first_approvals.is_older_than_quorum(version);
+        (image.later_version.as_ref()).is_some_and(|later| !self.first_approvals.is_older_than_quorum(later))
+            && tag.revoked_votes().is_none()
+            && (is_old_version || self.is_from_before_votes(tag))
     }
 
     /// Whether the name of a refused tag has a version from before the first vote, or the build number of another job.

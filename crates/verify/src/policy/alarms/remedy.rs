@@ -2,7 +2,7 @@
 
 use quorate_types::reason::Reason;
 
-use super::checked_tag::{CheckedTag, RefusedImage};
+use super::checked_tag::{CheckedTag, RefusedImage, ReleaseBeforeRevocation};
 use super::refusal_cause::{RefusalCause, is_revocation};
 use crate::policy::decision::withdrawn_images::SafeWithdrawal;
 use crate::policy::model::tag::TagKind;
@@ -23,6 +23,8 @@ pub struct Alarm<'a> {
     pub is_from_before_votes: bool,
     /// Whether the image has an alarm under a tag that is not from before the first vote.
     pub has_newer_alarm: bool,
+    /// The result of [`CheckedTag::precedes_each_quorum`].
+    pub precedes_each_quorum: bool,
     /// `None` if each withdrawal of the image would end an approved release.
     pub withdrawal: Option<SafeWithdrawal>,
     /// Whether `publish` fills the repository. Its owner may have no key that votes, and a run offers a removed tag again.
@@ -141,12 +143,19 @@ impl Alarm<'_> {
 
     /// The rank of one of the chosen remedies. The owner of a public copy cannot vote, and so needs all of them.
     pub fn rank_remedy(&self, remedy: AlarmRemedy) -> RemedyRank {
-        let is_ended_by_vote = self.tag.only_lacks_revoked_votes()
-            && !self.is_public_copy
-            && self.choose_remedies().contains(&AlarmRemedy::ReplaceVote);
+        let can_replace_vote =
+            !self.is_public_copy && self.choose_remedies().contains(&AlarmRemedy::ReplaceVote);
+        let is_ended_by_vote = can_replace_vote && self.tag.only_lacks_revoked_votes();
+        // A forgery can look the same. Its deletion is advised once the policy has withdrawn it.
+        let may_be_release = match self.tag.refusal.as_ref().and_then(|image| image.before_revocation) {
+            Some(ReleaseBeforeRevocation::Approved) => true,
+            Some(ReleaseBeforeRevocation::LackedVotes) => self.precedes_each_quorum,
+            None => false,
+        };
 
         match remedy.rank() {
             RemedyRank::LastResort | RemedyRank::Detour if is_ended_by_vote => RemedyRank::Needless,
+            RemedyRank::LastResort if can_replace_vote && may_be_release => RemedyRank::Needless,
             rank => rank,
         }
     }

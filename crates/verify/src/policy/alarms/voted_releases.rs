@@ -31,7 +31,7 @@ pub(super) struct VotedRelease {
 pub(super) enum Agreement {
     /// Too few operators have voted.
     None,
-    /// The build of a branch can pass under any version tag. Its version is then only the name of that tag.
+    /// Under a rule with `*`, the build of a branch passes as any version. Its version is then only the name of that tag.
     Image,
     /// The quorum needs provenances, which state no sequence.
     Version,

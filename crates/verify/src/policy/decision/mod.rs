@@ -9,7 +9,6 @@ pub(crate) mod distinct_builders;
 pub mod ended_disputes;
 pub mod image_under_check;
 mod min_sequence;
-mod mixed_versions;
 pub mod new_dissent;
 pub mod outlook;
 mod outlook_finder;
@@ -257,8 +256,9 @@ impl DecisionInput<'_> {
 
         collected.ignore_other_builds(verdict.group.as_ref());
         (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
+        let source_tag = hints.source_tag.as_ref();
         verdict.repairs =
-            RepairFinder { input: self, rule, images: &images, verdict: &verdict }.list_repairs();
+            RepairFinder { input: self, rule, images: &images, verdict: &verdict, source_tag }.list_repairs();
         Decision { verdict, awaited }
     }
 

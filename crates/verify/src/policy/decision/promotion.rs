@@ -29,6 +29,8 @@ pub fn decide_promotion(input: &DecisionInput<'_>, hints: &CommitHints) -> Verdi
                 outlook.is_reachable &= verdict.vote_outlook().is_none_or(|first| first.is_reachable);
                 outlook.is_version_named |= awaited.as_ref().is_some_and(|one| one.is_named);
             }
+            let mut tags = input.expected.named_tags().iter();
+            waiting.repairs.extend(tags.find_map(|tag| verdict.repair_version_tag(input.policy, tag)));
             return Verdict { commit_versions: verdict.commit_versions.clone(), ..waiting };
         }
     }

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
-use super::mixed_versions::MixedVersions;
 use super::refusal::Refusal;
 use super::tally::GroupOutcome;
 use super::vote::VoteGroup;
@@ -62,12 +61,11 @@ pub(crate) struct TagRuleFacts {
     pub accepts_ref_without_version: bool,
     pub is_sequence_confirmed: bool,
     pub versions: Vec<ReleaseVersion>,
+    /// The git tags such as `v2` or `v1.4.0.post1`, which have no place in the order of versions. Each still confirms the
+    /// image tag of its own name.
+    pub unordered_git_tags: Vec<String>,
     pub maturity: Maturity,
     pub regular_quorum: RegularQuorum,
-    /// The versions that a version tag may name if the policy has no tag rules. `None` allows any version.
-    pub nameable_versions: Option<Vec<ReleaseVersion>>,
-    /// Set if `nameable_versions` applies, and the votes state several versions. Like [`RegularQuorum`], it changes no position.
-    pub mixed_versions: Option<Arc<MixedVersions>>,
 }
 
 /// Whether a commit is a pre-release.
@@ -136,6 +134,15 @@ impl Release {
         limited
     }
 
+    /// The refusal for a tag that does not accept the facts that the quorum states.
+    pub(super) fn explain_mismatch(&self, tag: &Tag, mismatch: TagMismatch) -> Option<Refusal> {
+        if mismatch == TagMismatch::Version && self.stated.has_version_of_tag(tag) {
+            let detail = format!("too few votes state the version of `{tag}`");
+            return Some(Refusal { reason: Reason::TagVersion, detail });
+        }
+        self.confirmed.explain_mismatch(tag, mismatch)
+    }
+
     /// The release in a message: its version, then its commit.
     pub(super) fn describe(&self) -> String {
         let commit = self.group.commit.as_str();
@@ -152,9 +159,6 @@ impl ReleaseFacts {
         let facts = self.facts_for_tag(tag).ok_or(TagMismatch::NoRule)?;
         let version = facts.find_accepted_version(tag)?;
 
-        if facts.mixed_versions.as_ref().is_some_and(|votes| !votes.has_quorum_for(tag, |_| false)) {
-            return Err(TagMismatch::Version);
-        }
         if facts.regular_quorum != RegularQuorum::Met {
             return Err(TagMismatch::Prerelease);
         }
@@ -169,10 +173,6 @@ impl ReleaseFacts {
 
     /// Why a check refuses the release under `tag`.
     pub(crate) fn find_mismatch_in_check(&self, tag: &Tag) -> Option<TagMismatch> {
-        if self.needs_vote_for_other_version(tag) {
-            return Some(TagMismatch::Version);
-        }
-
         let lacks_quorum =
             self.facts_for_tag(tag).is_some_and(|facts| facts.regular_quorum == RegularQuorum::Missing);
         self.position_under_tag(tag).err().or(lacks_quorum.then_some(TagMismatch::Prerelease))
@@ -198,20 +198,6 @@ impl ReleaseFacts {
     /// Whether the release has the version or line in the name of `tag`, if the rule of the tag compares versions.
     pub(super) fn has_version_of_tag(&self, tag: &Tag) -> bool {
         self.facts_for_check(tag).is_none_or(|facts| facts.has_version_of_tag(tag))
-    }
-
-    /// Whether a check accepts the version or line in the name of `tag`.
-    pub(super) fn passes_as_version_of(&self, tag: &Tag) -> bool {
-        self.has_version_of_tag(tag) && !self.needs_vote_for_other_version(tag)
-    }
-
-    /// Whether the quorum needs a vote for a [binding](crate::policy::model::version::GitTagTemplate::is_binding) version
-    /// that does not fit `tag`.
-    fn needs_vote_for_other_version(&self, tag: &Tag) -> bool {
-        let Some(TagRuleFacts { rule, mixed_versions: Some(votes), .. }) = self.facts_for_check(tag) else {
-            return false;
-        };
-        !votes.has_quorum_for(tag, |version| !rule.build_filter.git_tags.is_binding(version))
     }
 
     /// The position that decides whether `tag` moves. If a commit has both a date and another version, and the two have
@@ -294,9 +280,6 @@ impl ReleaseFacts {
             facts.passes_build_filter &= facts.accepts_ref_without_version
                 || facts.versions.is_empty()
                 || facts.versions.iter().any(is_kept);
-            if let Some(nameable) = &mut facts.nameable_versions {
-                nameable.retain(is_kept);
-            }
         }
         self.retain_versions(is_kept);
     }
@@ -304,8 +287,7 @@ impl ReleaseFacts {
     /// The refusal for a tag that does not accept the release. `None` if the policy has no rule for the tag.
     pub(crate) fn explain_mismatch(&self, tag: &Tag, mismatch: TagMismatch) -> Option<Refusal> {
         let facts = self.facts_for_check(tag)?;
-        let versions = facts.nameable_versions.as_ref().unwrap_or(&facts.versions);
-        let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
+        let versions: Vec<String> = facts.versions.iter().map(ToString::to_string).collect();
         let stated = if versions.is_empty() { "no version".to_owned() } else { versions.join(", ") };
 
         let (reason, detail) = match mismatch {
@@ -321,10 +303,6 @@ impl ReleaseFacts {
                     ),
                 )
             }
-            TagMismatch::Version if facts.has_version_of_tag(tag) => (
-                Reason::TagVersion,
-                format!("too few votes state the version of `{tag}`, and the others state another version"),
-            ),
             TagMismatch::Version => (
                 Reason::TagVersion,
                 format!("`{tag}` needs a release of the version in its name, and the votes state {stated}"),
@@ -356,10 +334,20 @@ impl TagRuleFacts {
     }
 
     fn has_version_of_tag(&self, tag: &Tag) -> bool {
-        match &self.nameable_versions {
-            Some(versions) => fits_version_tag(tag, versions),
-            None => self.rule.accepted_version(tag, true, &self.versions) != Err(TagMismatch::Version),
-        }
+        let has_name = self.rule.accepted_version(tag, true, &self.versions) != Err(TagMismatch::Version);
+        has_name && (!self.rule.reads_version_from(tag) || self.states_version_of(tag))
+    }
+
+    fn states_version_of(&self, tag: &Tag) -> bool {
+        let name = tag.as_str().trim_start_matches('v');
+        // Image tags often spell Python's `1.8.0rc1` as `1.8.0-rc1`.
+        let is_respelled = |version: &ReleaseVersion| {
+            version.is_python_prerelease() && version.to_string() == name.replacen('-', "", 1)
+        };
+
+        fits_version_tag(tag, &self.versions)
+            || self.versions.iter().any(is_respelled)
+            || self.unordered_git_tags.iter().any(|git_tag| git_tag.trim_start_matches('v') == name)
     }
 
     fn position<'a>(&self, version: Option<&'a ReleaseVersion>, sequence: u64) -> ReleasePosition<'a> {

@@ -2,14 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_types::oci::Platform;
+use quorate_types::oci::{Platform, Tag};
 use quorate_types::reason::Reason;
 use serde_json::Value;
 
 use super::image_under_check::{PlatformImage, is_buildkit_attestation};
 use super::vote::VoteGroup;
 use crate::policy::model::ImageRule;
-use crate::policy::{DecisionInput, Verdict, VerdictOutcome, Waiver};
+use crate::policy::model::names::fits_version_tag;
+use crate::policy::model::tag::TagPattern;
+use crate::policy::model::tag_role::{TagRole, find_tag_role};
+use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
+use crate::policy::{DecisionInput, Policy, Verdict, VerdictOutcome, Waiver};
 
 /// A change of the policy that would remove a cause of a refusal.
 #[derive(Debug, Clone)]
@@ -26,6 +30,59 @@ pub(super) struct RepairFinder<'a> {
     pub rule: &'a ImageRule,
     pub images: &'a BTreeMap<Platform, PlatformImage>,
     pub verdict: &'a Verdict,
+    /// The tag by which a promotion names the image.
+    pub source_tag: Option<&'a Tag>,
+}
+
+impl Verdict {
+    /// The change of the policy that lets a version tag point to this release, if its votes state no version at all.
+    pub fn repair_version_tag(&self, policy: &Policy, tag: &Tag) -> Option<PolicyRepair> {
+        if self.group.is_none() || !self.commit_versions.is_empty() {
+            return None;
+        }
+        self.read_prefixed_git_tag(tag).or_else(|| stop_comparing_versions(self, policy, tag))
+    }
+
+    fn read_prefixed_git_tag(&self, tag: &Tag) -> Option<PolicyRepair> {
+        let git_ref = self.git_ref.as_deref()?;
+        let (_, version) = ReleaseVersion::find_in_name(git_ref.strip_prefix("refs/tags/")?)?;
+        if fits_version_tag(tag, &[]) || !fits_version_tag(tag, &[version]) {
+            return None;
+        }
+
+        Some(PolicyRepair {
+            advice: "The policy reads no version from the git tag of the votes. If that git tag is for this image, set this \
+                     line in `[[image]]`"
+                .to_owned(),
+            lines: vec![GitTagTemplate::suggest_setting(git_ref)?],
+        })
+    }
+}
+
+/// The tag rule with `*` for a project that never votes for git tags. `None` if the policy has its own rule for the tag.
+fn stop_comparing_versions(verdict: &Verdict, policy: &Policy, tag: &Tag) -> Option<PolicyRepair> {
+    const CONDITION: &str =
+        "If your builders never vote for git tags, and a version tag may point to any approved image";
+
+    let pattern = match tag.as_str().matches('.').count() {
+        _ if tag.as_str().starts_with('v') => "v*".to_owned(),
+        // A single `*` would also take the tags of candidates.
+        0 => format!("{:.1}*", tag.as_str()),
+        1 => "*.*".to_owned(),
+        _ => "*.*.*".to_owned(),
+    };
+    let new_rule = format!("{{ name = \"{pattern}\", rule = \"immutable\" }}");
+
+    let rules = policy.rules_for_repository(&verdict.repository);
+    let (step, line) = match rules.iter().find_map(|rule| rule.find_tag_rule(tag)) {
+        Some(rule) if rule.tags == TagPattern::Version && !fits_version_tag(tag, &[]) => (
+            "set this line in `[[image]]`",
+            format!("tag = [{new_rule}, {{ name = \"latest\", rule = \"newest\" }}]"),
+        ),
+        None if find_tag_role(tag, &rules) == TagRole::Version => ("add this tag rule", new_rule),
+        _ => return None,
+    };
+    Some(PolicyRepair { advice: format!("{CONDITION}, {step}"), lines: vec![line] })
 }
 
 impl RepairFinder<'_> {
@@ -33,12 +90,20 @@ impl RepairFinder<'_> {
         let repairs = match self.verdict.outcome {
             VerdictOutcome::Met(_) => return Vec::new(),
             VerdictOutcome::Dissent | VerdictOutcome::Equivocation => return self.renew_waivers(),
-            VerdictOutcome::Refused => vec![self.postpone_new_platforms(), self.keep_dropped_platforms()],
+            VerdictOutcome::Refused => {
+                vec![self.postpone_new_platforms(), self.keep_dropped_platforms(), self.keep_version_tag()]
+            }
             VerdictOutcome::Short => {
                 vec![self.keep_former_sources(), self.keep_former_names(), self.keep_former_signer()]
             }
         };
         repairs.into_iter().flatten().collect()
+    }
+
+    fn keep_version_tag(&self) -> Option<PolicyRepair> {
+        self.sequence_with_quorum(Reason::TagVersion)?;
+        let tag = self.input.expected.checked_tag().or(self.source_tag)?;
+        self.verdict.repair_version_tag(self.input.policy, tag)
     }
 
     fn postpone_new_platforms(&self) -> Option<PolicyRepair> {

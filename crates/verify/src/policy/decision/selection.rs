@@ -338,7 +338,7 @@ impl<'a> ReleaseSelector<'a> {
             VerdictPurpose::Verify => facts.find_mismatch_in_check(tag),
             VerdictPurpose::Leave(_) => facts.position_under_tag(tag).err(),
             VerdictPurpose::VerifyPinned(_) => {
-                (!facts.passes_as_version_of(tag)).then_some(TagMismatch::Version)
+                (!facts.has_version_of_tag(tag)).then_some(TagMismatch::Version)
             }
         };
         mismatch.filter(|mismatch| *mismatch != TagMismatch::NoRule)
@@ -404,16 +404,16 @@ impl<'a> ReleaseSelector<'a> {
 
     /// Refuses the tag by which the request names the image. The plan of a promotion checks the tags that it writes.
     fn refuse_tag_of_image(&self, selected: &[&Release]) -> Option<Refusal> {
-        let facts = &selected.first()?.confirmed;
+        let release = selected.first()?;
 
         if let Some(tag) = self.source_version_tag()
-            && !selected.iter().any(|release| release.confirmed.passes_as_version_of(tag))
+            && !selected.iter().any(|release| release.confirmed.has_version_of_tag(tag))
         {
-            return facts.explain_mismatch(tag, TagMismatch::Version);
+            return release.explain_mismatch(tag, TagMismatch::Version);
         }
 
         let tag = self.expected.checked_tag()?;
-        facts.explain_mismatch(tag, self.find_mismatch(facts, tag)?)
+        release.explain_mismatch(tag, self.find_mismatch(&release.confirmed, tag)?)
     }
 
     /// The tag of a promoted image, if it is a plain version or line. Tags such as `57` or `1.4.2-next` mark candidates.

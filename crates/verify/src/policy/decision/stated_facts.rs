@@ -8,7 +8,6 @@ use quorate_types::oci::Platform;
 
 use super::distinct_builders::count_distinct_builders;
 use super::image_under_check::PlatformImage;
-use super::mixed_versions::MixedVersions;
 use super::release::{Maturity, RegularQuorum, Release, ReleaseFacts, TagRuleFacts};
 use super::tally::{CountedVote, GroupOutcome, JudgedGroup, PlatformTally};
 use super::vote::VoteGroup;
@@ -37,16 +36,6 @@ pub(super) struct ReleaseFinder<'a> {
     raised_quorum: Option<NonZeroU32>,
     /// Replaces `raised_quorum` for the git refs that a tag rule requires.
     raised_quorum_for_refs: Option<NonZeroU32>,
-}
-
-/// Which votes decide the versions that a version tag may name, if the policy has no tag rules.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum VersionEvidence {
-    /// No commit with a quorum has a vote that states a version.
-    None,
-    /// Only fewer votes than the quorum state a version.
-    SomeVotes,
-    Quorum,
 }
 
 /// Votes for one commit, by platform.
@@ -79,15 +68,11 @@ impl<'a> ReleaseFinder<'a> {
 
     /// The release of each commit.
     pub(super) fn list_releases(&self, commits: &JudgedCommits<'_>) -> Vec<Release> {
-        let with_evidence = |rule: TagRule| {
-            let evidence = commits.values().map(|votes| self.version_evidence(&rule, votes)).max();
-            (Arc::new(rule), evidence.unwrap_or(VersionEvidence::None))
-        };
-        let rules: Vec<_> = self.rule.tag_rules().iter().cloned().map(with_evidence).collect();
+        let rules: Vec<_> = self.rule.tag_rules().iter().cloned().map(Arc::new).collect();
 
-        let governs_all_versions = rules.iter().any(|(rule, _)| rule.tags == TagPattern::Version);
+        let governs_all_versions = rules.iter().any(|rule| rule.tags == TagPattern::Version);
         let version_rule = (!governs_all_versions)
-            .then(|| with_evidence(default_version_rule(&self.rule.run, &self.rule.git_tags)));
+            .then(|| Arc::new(default_version_rule(&self.rule.run, &self.rule.git_tags)));
 
         let build = |(group, votes)| self.build_release(group, votes, &rules, version_rule.as_ref());
         commits.iter().map(build).collect()
@@ -97,19 +82,15 @@ impl<'a> ReleaseFinder<'a> {
         &self,
         group: &VoteGroup,
         votes: &JudgedGroup<'_>,
-        rules: &[(Arc<TagRule>, VersionEvidence)],
-        version_rule: Option<&(Arc<TagRule>, VersionEvidence)>,
+        rules: &[Arc<TagRule>],
+        version_rule: Option<&Arc<TagRule>>,
     ) -> Release {
         let counted = self.counted_votes(votes);
         let confirmed = ReleaseFacts {
             versions: counted.confirmed_versions(self.release_quorum),
             sequence: group.sequence,
-            by_rule: rules
-                .iter()
-                .map(|(rule, evidence)| self.confirmed_facts(rule, group, votes, *evidence))
-                .collect(),
-            for_ungoverned_versions: version_rule
-                .map(|(rule, evidence)| self.confirmed_facts(rule, group, votes, *evidence)),
+            by_rule: rules.iter().map(|rule| self.confirmed_facts(rule, group, votes)).collect(),
+            for_ungoverned_versions: version_rule.map(|rule| self.confirmed_facts(rule, group, votes)),
         };
 
         // An expired vote does not make an approved release wait for another version.
@@ -118,8 +99,8 @@ impl<'a> ReleaseFinder<'a> {
         let stated = ReleaseFacts {
             versions: parse_versions(self.rule, &refs),
             sequence: group.sequence,
-            by_rule: rules.iter().map(|(rule, _)| self.stated_facts(rule, group, &refs)).collect(),
-            for_ungoverned_versions: version_rule.map(|(rule, _)| self.stated_facts(rule, group, &refs)),
+            by_rule: rules.iter().map(|rule| self.stated_facts(rule, group, &refs)).collect(),
+            for_ungoverned_versions: version_rule.map(|rule| self.stated_facts(rule, group, &refs)),
         };
 
         let cast = self.select_votes(votes, |tally| &tally.cast_votes);
@@ -141,7 +122,6 @@ impl<'a> ReleaseFinder<'a> {
         rule: &Arc<TagRule>,
         group: &VoteGroup,
         votes: &JudgedGroup<'_>,
-        evidence: VersionEvidence,
     ) -> TagRuleFacts {
         let counted = self.counted_votes(votes);
         let accepted = self.counted_votes(votes).accepted_by(rule);
@@ -149,20 +129,6 @@ impl<'a> ReleaseFinder<'a> {
 
         let quorum_for_refs = self.quorum_for_tag_rule(rule, self.raised_quorum_for_refs);
         let has_accepted_ref = accepted.has_quorum(quorum_for_refs, |_| true);
-
-        let nameable_versions = match evidence {
-            VersionEvidence::None => None,
-            VersionEvidence::SomeVotes => Some(accepted.stated_versions()),
-            VersionEvidence::Quorum => {
-                Some(accepted.confirmed_versions(self.quorum_for_tag_rule(rule, None)))
-            }
-        };
-
-        let has_mixed_versions = nameable_versions.is_some()
-            && votes.outcome == GroupOutcome::Met
-            && counted.stated_versions().len() > 1;
-        let mixed_versions = has_mixed_versions
-            .then(|| Arc::new(MixedVersions::from_votes(self.rule, &counted.by_platform, quorum)));
 
         // In a check, the caller's higher quorum may include votes for git refs that the rule does not accept.
         let has_quorum_without = |is_prerelease: fn(&GitTagTemplate, &str) -> bool| {
@@ -191,10 +157,10 @@ impl<'a> ReleaseFinder<'a> {
                 }),
             is_sequence_confirmed: accepted.has_quorum(quorum, |vote| vote.states_sequence),
             versions: accepted.confirmed_versions(quorum),
+            unordered_git_tags: self
+                .list_unordered_git_tags(&accepted.confirmed_values(quorum, |vote| vote.git_ref)),
             maturity: self.find_maturity(rule, votes),
             regular_quorum,
-            nameable_versions,
-            mixed_versions,
         }
     }
 
@@ -213,35 +179,24 @@ impl<'a> ReleaseFinder<'a> {
             accepts_ref_without_version: rule.build_filter.accepts_any_ref()
                 || accepted.iter().any(|git_ref| self.lacks_version(git_ref)),
             is_sequence_confirmed: true,
-            nameable_versions: (rule.tags == TagPattern::Version).then(|| versions.clone()),
             versions,
+            unordered_git_tags: self.list_unordered_git_tags(&accepted),
             maturity: Maturity::Regular,
             regular_quorum: RegularQuorum::Met,
-            mixed_versions: None,
         }
+    }
+
+    /// If the policy sets `git_tags`, a git tag of another form belongs to another image.
+    fn list_unordered_git_tags(&self, refs: &BTreeSet<&str>) -> Vec<String> {
+        if self.rule.git_tags != GitTagTemplate::default() {
+            return Vec::new();
+        }
+        let unordered = refs.iter().filter(|git_ref| self.lacks_version(git_ref));
+        unordered.filter_map(|git_ref| git_ref.strip_prefix("refs/tags/")).map(str::to_owned).collect()
     }
 
     fn lacks_version(&self, git_ref: &str) -> bool {
         self.rule.git_tags.parse_version(git_ref).is_none()
-    }
-
-    /// How well the votes for a commit state a version, for the default rule of version tags.
-    fn version_evidence(&self, rule: &TagRule, votes: &JudgedGroup<'_>) -> VersionEvidence {
-        let (votes, quorum) = self.votes_that_restrict_tags(rule, votes);
-        // 0.3.0 allowed any version tag for a release of `v1.5.0rc1`, and these tags stay valid.
-        let has_version =
-            |versions: Vec<ReleaseVersion>| versions.iter().any(|version| !version.is_python_prerelease());
-
-        if rule.tags != TagPattern::Version
-            || !votes.has_quorum(quorum, |_| true)
-            || !has_version(votes.stated_versions())
-        {
-            VersionEvidence::None
-        } else if has_version(votes.confirmed_versions(quorum)) {
-            VersionEvidence::Quorum
-        } else {
-            VersionEvidence::SomeVotes
-        }
     }
 
     fn find_maturity(&self, rule: &TagRule, votes: &JudgedGroup<'_>) -> Maturity {

@@ -9,6 +9,7 @@ use quorate_types::oci::Tag;
 use semver::VersionReq;
 
 use super::git_refs::matches_ref;
+use super::names::is_final_version_tag;
 use super::version::{GitTagTemplate, ReleaseVersion, TagTemplate};
 
 /// Sorts the releases that a tag may name: by version, then by sequence.
@@ -144,6 +145,18 @@ impl TagRule {
     /// Whether the names of the tags follow from a version, as in `{major}.{minor}`.
     pub(crate) fn is_template(&self) -> bool {
         matches!(self.tags, TagPattern::Named(_))
+    }
+
+    /// Whether the name of `tag` must fit a version of its release, although the rule has no placeholder. A rule with `*`
+    /// compares nothing, and neither does a rule that only follows branches.
+    pub(crate) fn reads_version_from(&self, tag: &Tag) -> bool {
+        match &self.tags {
+            TagPattern::Version => true,
+            TagPattern::Glob(glob) => {
+                glob.is_exact() && is_final_version_tag(tag) && self.build_filter.accepts_git_tags()
+            }
+            TagPattern::Named(_) => false,
+        }
     }
 
     pub(crate) fn accepts_prereleases(&self) -> bool {

@@ -123,7 +123,7 @@ pub fn plan_tags(
         match (plan_step_by_rules(approval, current, options), searches.get(&current.tag)) {
             (TagStep::Write(_), None) if is_searched => TagStep::SearchIncomplete,
             (TagStep::Write(tag_move), Some(NewerReleaseResult::NewerRelease(newer))) if is_searched => {
-                TagStep::WriteNewer(tag_move, newer.clone())
+                plan_move_to_newer_release(current, tag_move, newer)
             }
             (step, _) => step,
         }
@@ -138,6 +138,22 @@ pub fn plan_tags(
     let has_no_effect = options.are_tags_named && !current.iter().zip(&steps).any(is_success);
     let is_refused = has_no_effect || steps.iter().any(|step| matches!(step, TagStep::Refuse(_)));
     TagPlan { steps, is_refused }
+}
+
+/// The step for a tag that belongs to a newer release than the promoted one.
+///
+/// A registry keeps no record of a rollback. So if the tag is on an approved release, a person may have taken it from the newer
+/// one. The same holds for the last release before the first vote.
+fn plan_move_to_newer_release(current: &CurrentTag, tag_move: TagMove, newer: &Tag) -> TagStep {
+    let may_be_rolled_back =
+        matches!(current.target, CurrentTagTarget::Release { .. }) || current.previous_version_tag.is_some();
+    if !may_be_rolled_back {
+        return TagStep::WriteNewer(tag_move, newer.clone());
+    }
+
+    let detail =
+        format!("`{newer}` is a newer release, and `{}` may have been rolled back from it", current.tag);
+    TagStep::Refuse(Refusal { reason: Reason::TagBehind, detail })
 }
 
 /// The step for a tag if no newer release exists.

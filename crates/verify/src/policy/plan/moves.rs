@@ -235,9 +235,6 @@ pub fn plan_tag_move(
     let new_release = match facts.position_for_tag(tag) {
         Ok(position) => facts.to_position_for_moves(tag, position),
         Err(TagMismatch::NoRule) => approval.position_by_sequence(kind),
-        Err(TagMismatch::Version) => {
-            return Err((Reason::TagVersion, format!("too few votes state the version of `{tag}`")));
-        }
         Err(_) => {
             let detail = match approval.version() {
                 Some(version) => format!("this release is {version}"),
@@ -383,10 +380,9 @@ mod tests {
             accepts_ref_without_version: true,
             is_sequence_confirmed,
             versions: versions.clone(),
+            unordered_git_tags: Vec::new(),
             maturity: Maturity::Regular,
             regular_quorum: RegularQuorum::Met,
-            nameable_versions: None,
-            mixed_versions: None,
         });
         let facts = ReleaseFacts {
             by_rule: by_rule.collect(),

@@ -34,25 +34,33 @@ impl<'a> PreviousReleaseSearch<'a> {
         Some(Self { rules, moving_tag, new_version, own_tags: approval.list_version_tags() })
     }
 
-    /// The `listed` tags of the highest version that the moving tag accepts, if that version is lower than the new one.
-    /// One version can have several tags, such as `1.4.1` and `v1.4.1`.
+    /// The `listed` tags of the highest version below the new one that the moving tag accepts, and then the tags of the new
+    /// version's pre-releases. One version can have several tags, such as `1.4.1` and `v1.4.1`.
+    ///
+    /// A higher version may be a stray tag. If it is on the image under the moving tag, the planner has refused the move.
     pub fn list_version_tags(&self, listed: &BTreeSet<Tag>) -> Vec<Tag> {
         let others = listed.iter().filter(|tag| !self.own_tags.contains(tag));
-        let versions: Vec<_> = others
-            .filter_map(|tag| Some((self.read_accepted_version(tag)?, tag)))
-            .filter(|(version, _)| version != self.new_version)
+        let mut lower: Vec<_> = others
+            .filter_map(|tag| Some((self.read_version(tag)?, tag)))
+            .filter(|(version, _)| version < self.new_version)
             .collect();
+        lower.sort_by(|(one, _), (other, _)| other.cmp(one));
 
-        let highest = versions.iter().map(|(version, _)| version).max();
-        let previous = highest.filter(|highest| *highest < self.new_version);
-        versions
-            .iter()
-            .filter(|(version, _)| Some(version) == previous)
-            .map(|(_, tag)| (*tag).clone())
-            .collect()
+        let previous = lower.iter().map(|(version, _)| version).find(|version| self.is_accepted(version));
+        let (of_previous, others): (Vec<_>, Vec<_>) =
+            lower.iter().partition(|(version, _)| Some(version) == previous);
+        let prereleases =
+            others.into_iter().filter(|(version, _)| version.to_final_release() == *self.new_version);
+        of_previous.into_iter().chain(prereleases).map(|(_, tag)| (*tag).clone()).collect()
     }
 
-    fn read_accepted_version(&self, tag: &Tag) -> Option<ReleaseVersion> {
+    fn is_accepted(&self, version: &ReleaseVersion) -> bool {
+        find_release_rule(self.rules, self.moving_tag)
+            .is_some_and(|(_, rule)| rule.takes_version(self.moving_tag, version))
+    }
+
+    /// The version of a version tag, if the moving tag can compare it with the new version.
+    fn read_version(&self, tag: &Tag) -> Option<ReleaseVersion> {
         let (image_rule, moving_rule) = find_release_rule(self.rules, self.moving_tag)?;
         let VersionTagName { version, .. } = VersionTagName::parse(self.rules, tag)?;
 
@@ -64,9 +72,7 @@ impl<'a> PreviousReleaseSearch<'a> {
         // Beside versions, build numbers and dates belong to nightly builds.
         let has_order = version.is_usual() == self.new_version.is_usual()
             && moving_rule.build_filter.git_tags.can_order(&version, self.new_version);
-        let is_accepted = moving_rule.build_filter.accepts_git_tags()
-            && moving_rule.takes_version(self.moving_tag, &version);
-        (is_accepted && has_order && !is_of_other_variant).then_some(version)
+        (moving_rule.build_filter.accepts_git_tags() && has_order && !is_of_other_variant).then_some(version)
     }
 }
 
@@ -96,20 +102,22 @@ mod tests {
         { name = 'latest', rule = 'newest', targets = ['app'] }, { name = 'cuda', rule = 'newest', targets = ['cuda'] }]";
 
     #[test]
-    fn the_previous_release_has_the_highest_version_that_the_tag_accepts() {
+    fn the_previous_release_has_the_highest_lower_version_that_the_tag_accepts() {
         for (rules, moving_tag, new_version, listed, expected) in [
             (LINES, "latest", "1.4.2", "latest 1.4 1", ""),
             (LINES, "latest", "1.4.2", "1.4.2", ""),
-            (LINES, "latest", "1.4.2", "1.4.1 1.5.0", ""),
-            (LINES, "latest", "1.4.2", "1.4.1 v2.0.0", ""),
-            (LINES, "1", "1.3.1", "1.3.0 1.4.1", ""),
+            (LINES, "latest", "1.4.2", "1.4.1 1.5.0", "1.4.1"),
+            (LINES, "latest", "1.4.2", "1.4.1 v2.0.0", "1.4.1"),
+            (LINES, "1", "1.3.1", "1.3.0 1.4.1", "1.3.0"),
             (LINES, "1.4", "1.4.2", "1.3.9", ""),
             (LINES, "edge", "1.4.2", "1.4.1", ""),
-            (LINES, "next", "1.4.2", "1.4.1 1.5.0-rc.1", ""),
+            (LINES, "next", "1.4.2", "1.4.1 1.5.0-rc.1", "1.4.1"),
             (LINES, "latest", "2026.03.16", "1.4.1", ""),
             (LINES, "latest", "1.10.1", "1.9.0 1.10.0 1.10.1 v1.10.1", "1.10.0"),
             (LINES, "latest", "1.4.2", "1.4.0 1.4.1 v1.4.1", "1.4.1 v1.4.1"),
-            (LINES, "latest", "1.4.2", "1.4.1 1.4.2-rc.1 1.5.0-rc.1 git-v1.5.0", "1.4.1"),
+            (LINES, "latest", "1.4.2", "1.4.1 1.4.2-rc.1 1.5.0-rc.1 git-v1.5.0", "1.4.1 1.4.2-rc.1"),
+            (LINES, "latest", "1.5.0", "1.4.2-rc.1 1.5.0-rc0 1.5.0-rc1", "1.5.0-rc1 1.5.0-rc0"),
+            (LINES, "latest", "1.4.2", "1.5.0", ""),
             (LINES, "next", "1.4.2", "1.4.1 1.4.2-amd64", "1.4.1"),
             (LINES, "1.3", "1.3.1", "1.3.0 1.4.1", "1.3.0"),
             ("", "latest", "1.4.2", "1.4.1 1 1532 2026-03-16 2026.03.16 5f1c2d9", "1.4.1"),

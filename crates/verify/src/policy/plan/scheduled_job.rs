@@ -218,7 +218,7 @@ impl ScheduledJob {
         } else if is_refused {
             JobStep::Nothing
         } else if writes.iter().any(|tag| tag.change == TagChange::Create) {
-            // Without `--tag`, the promotion of a fix would also move `latest` to the newest release.
+            // Without `--tag`, the promotion of a fix is refused if `latest` is behind the newest release.
             JobStep::Promote(self.list_promoted_tags(release, by_job, &writes))
         } else if let Some(tag) = without_git_tag.first() {
             JobStep::Skip(SkipCause::GitTagMissing(release.version_of(tag).clone()))

@@ -132,6 +132,24 @@ fn a_version_below_the_earliest_approved_one_is_excused_whether_it_is_withdrawn_
 }
 
 #[test]
+fn an_old_version_is_excused_if_its_image_only_has_votes_for_a_later_one() {
+    for (images, expected) in [
+        (&["app: 1.4.1 1.4.2 = 5 v1.4.2 v1.4.2"][..], ""),
+        (&["app: 1.3.0 1.3 1.4.2 = 5 v1.4.2 v1.4.2"], ""),
+        (&["app: 1.4.1 = 5 v1.4.2"], ""),
+        (&["old: 1.4.1 = 6 v1.6.0 v1.6.0", APPROVED], ""),
+        (&["new: 1.5.1 1.6.0 = 6 v1.6.0 v1.6.0", APPROVED], "1.5.1"),
+        (&["new: 1.5 1.6.0 = 6 v1.6.0 v1.6.0", APPROVED], "1.5"),
+        (&["old: 1.4.1 = 4 v1.4.0", APPROVED], "1.4.1"),
+        (&["old: 1.3.9 1.4.0 = 4 v1.4.0", APPROVED], "1.3.9"),
+        (&["old: 1.4.1 = 6 main main", APPROVED], "1.4.1"),
+        (&["old: 1.4.1 = 6 v1.6.0 v1.6.0 !v1.6.0", APPROVED], "1.4.1"),
+    ] {
+        assert_eq!(list_alarms(LINES, images), expected, "{images:?}");
+    }
+}
+
+#[test]
 fn a_vote_for_a_withdrawn_commit_hides_no_dissent() {
     let config = SamplePlatformImage::new("other", 1, "linux/amd64").config_digest();
     let lines = format!(
@@ -204,8 +222,9 @@ fn a_line_is_not_excused_by_a_lower_prerelease() {
 #[test]
 fn only_a_quorum_raises_the_earliest_approved_version() {
     let forged = "forged: 2.0.0 = 1 v2.0.0";
-    assert_eq!(list_alarms("", &[APPROVED, "branch: 99.0.0 = 2 main main", forged]), "2.0.0");
-    assert_eq!(list_alarms("", &["branch: 3.0.0 = 2 main main", forged]), "");
+    let any_version = "tag = [{ name = '*.*.*', rule = 'immutable' }]";
+    assert_eq!(list_alarms(any_version, &[APPROVED, "branch: 99.0.0 = 2 main main", forged]), "2.0.0");
+    assert_eq!(list_alarms(any_version, &["branch: 3.0.0 = 2 main main", forged]), "");
 
     // Beside a provenance, one builder states the sequence.
     let images = [APPROVED, "new: 3.0.0 = 2 v3.0.0 v3.0.0", forged];

@@ -333,18 +333,12 @@ fn one_builder_never_renames_a_release_even_if_it_deletes_or_replaces_its_vote()
 }
 
 #[test]
-fn a_release_that_needs_a_vote_for_another_version_keeps_its_position() {
+fn a_release_whose_votes_state_two_versions_keeps_its_position() {
     let SampleImage { candidate, evidence } = SampleImage::new("app", &["b v1.4.2 v1.3.0"]);
-    for tag in ["latest", "1.3.0"].map(parse_tag) {
-        let (target, _) = CurrentTagTarget::judge_tagged_image(
-            &build_policy(""),
-            &candidate,
-            &evidence,
-            sample_time(),
-            &tag,
-        );
-        assert!(matches!(target, CurrentTagTarget::Release { sequence: 11, .. }), "`{tag}`: {target:?}");
-    }
+    let (policy, latest) = (build_policy(""), parse_tag("latest"));
+    let (target, _) =
+        CurrentTagTarget::judge_tagged_image(&policy, &candidate, &evidence, sample_time(), &latest);
+    assert!(matches!(target, CurrentTagTarget::Release { sequence: 11, .. }), "{target:?}");
 }
 
 #[test]

@@ -202,9 +202,10 @@ fn a_dispute_does_not_block_another_release_that_a_quorum_states() {
 #[test]
 fn one_vote_does_not_give_a_disputed_version_to_another_commit() {
     let image = image(&["a main main v1.5.0", "b v1.5.0 !v1.5.0"]);
-    for request in ["verify tag=1.5.0", "verify tag=1.5", "promote from=git-v1.5.0"] {
+    for request in ["verify tag=1.5.0", "promote from=git-v1.5.0"] {
         assert_eq!(judge("", &image, request), "dissent b", "{request}");
     }
+    assert_eq!(judge("", &image, "verify tag=1.5"), "tag-version a");
     assert_eq!(judge("", &image, "verify tag=latest"), "met a");
 }
 
@@ -327,7 +328,8 @@ fn a_log_entry_has_the_version_in_its_source_tag_or_none() {
         (&both, "git-aaaaaaa", Some("refs/tags/v1.43.0")),
         (&["a v1.4.3 v1.4.3", "a v1.43.0"], "git-aaaaaaa", Some("refs/tags/v1.4.3")),
         (&["a v1.4.3", "a v1.43.0 v1.43.0"], "git-v1.4.3", None),
-        (&["a main main", "a v1.4.3"], "1.4.3", Some("refs/heads/main")),
+        (&["a main main", "a v1.4.3"], "git-v1.4.3", Some("refs/heads/main")),
+        (&["a main main", "a v1.4.3"], "1.4.3", None),
     ] {
         assert_eq!(log(commits, tag).as_deref(), expected, "{commits:?}: {tag}");
     }

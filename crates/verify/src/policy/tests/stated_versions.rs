@@ -119,30 +119,91 @@ fn a_commit_without_its_quorum_only_counts_the_votes_for_the_version_of_the_job(
 }
 
 #[test]
-fn a_version_tag_needs_its_quorum_from_votes_that_state_a_fitting_version_or_none() {
+fn a_version_tag_needs_a_quorum_that_states_its_version() {
     const REFUSED: Option<Reason> = Some(Reason::TagVersion);
     for (votes, tag, check, promotion) in [
         (&["a v1.4.2 v1.3.0"][..], "1.4.2", REFUSED, "short"),
         (&["a v1.4.2 v1.3.0"], "1.3.0", REFUSED, "short"),
         (&["a v1.4.2 v1.3.0"], "v1.4.2-alpine", REFUSED, "short"),
         (&["a v1.4.2 v1.3.0"], "1.4", REFUSED, "short"),
+        (&["a v1.4.2 v1.3.0"], "1", REFUSED, "short"),
         (&["a v2.0.0 v2.0.0-rc.1"], "2.0.0", REFUSED, "short"),
-        (&["a v1.4.2 v1.3.0"], "1", None, "written"),
-        (&["a v1.4.2 v1.3.0"], "20260105", None, "written"),
-        (&["a v1.4.2 main"], "1.4.2", None, "written"),
+        (&["a v1.4.2 main"], "1.4.2", REFUSED, "short"),
+        (&["a v1.4.2 v1.3"], "1.4.2", REFUSED, "short"),
+        (&["a v1.4.2 v1.4.2rc1"], "1.4.2", REFUSED, "short"),
+        (&["a v1.5.0rc1 v1.5.0rc1"], "1.4.2", REFUSED, "tag-version"),
+        (&["a main main"], "1.4.2", REFUSED, "tag-version"),
+        (&["a main main"], "v1.4", REFUSED, "tag-version"),
+        (&["a viewer-v1.4.2 viewer-v1.4.2"], "1.4.2", REFUSED, "tag-version"),
         // A further vote for another version takes nothing away.
-        (&["a v1.4.2 main v1.3.0"], "1.4.2", None, "written"),
-        (&["a v1.4.2 main", "a - v1.3.0"], "1.4.2", None, "written"),
-        // These versions are not binding.
-        (&["a v1.4.2 v1.3"], "1.4.2", None, "short"),
-        (&["a v1.4.2 v1.4.2rc1"], "1.4.2", None, "short"),
-        // The release of a Python pre-release fits each version tag.
-        (&["a v1.5.0rc1 v1.5.0rc2"], "1.4.2", None, "written"),
+        (&["a v1.4.2 v1.4.2 v1.3.0"], "1.4.2", None, "written"),
+        (&["a v1.4.2 v1.4.2", "a - v1.3.0"], "1.4.2", None, "written"),
+        (&["a v1.4.2 v1.4.2"], "v1.4.2-alpine", None, "written"),
+        (&["a v1.4.2 v1.4.2"], "1", None, "written"),
+        (&["a v1.5.0rc1 v1.5.0rc1"], "1.5.0rc1", None, "written"),
+        (&["a v1.5.0rc1 v1.5.0rc1"], "1.5.0-rc1", None, "written"),
+        // A git tag without a version confirms its own name.
+        (&["a v2 v2"], "2", None, "written"),
+        (&["a v2 v2"], "3", REFUSED, "tag-version"),
+        (&["a v2 main"], "2", REFUSED, "tag-version"),
+        (&["a v1.4.0.post1 v1.4.0.post1"], "1.4.0.post1", None, "written"),
+        // Dates, build numbers and hashes are no versions.
+        (&["a main main"], "20260105", None, "written"),
+        (&["a main main"], "2026-01-05", None, "written"),
+        (&["a main main"], "1532", None, "written"),
+        (&["a main main"], "91bcabc", None, "written"),
     ] {
         assert_eq!(verify("", votes, tag), check, "{tag} of {votes:?}");
         assert_eq!(create_tag(&SampleImage::new("app", votes), tag), promotion, "{tag} of {votes:?}");
     }
-    assert_eq!(verify("git_tags = 'v{version}'", &["a v1.4.2 v1.3"], "1.4.2"), REFUSED);
+}
+
+#[test]
+fn only_a_rule_with_a_star_or_for_a_branch_lets_a_version_tag_point_to_a_branch() {
+    for (rule, refusal) in [
+        ("name = 'latest'", Some(Reason::TagVersion)),
+        ("name = '{version}'", Some(Reason::TagVersion)),
+        ("name = '1.4.2'", Some(Reason::TagVersion)),
+        ("name = '1.4.2', refs = ['main']", None),
+        ("name = '1.*'", None),
+        ("name = '*.*.*'", None),
+    ] {
+        let rules = format!("tag = [{{ {rule}, rule = 'immutable' }}]");
+        assert_eq!(verify(&rules, &["a main main"], "1.4.2"), refusal, "{rule}");
+        assert_eq!(verify(&rules, &["a main main"], ""), None, "{rule}");
+    }
+}
+
+#[test]
+fn the_repair_of_a_version_tag_without_a_version_gets_it_approved() {
+    let defaults = |name: &str| {
+        format!(
+            r#"tag = [{{ name = "{name}", rule = "immutable" }}, {{ name = "latest", rule = "newest" }}]"#
+        )
+    };
+    let list_lines = |rules: &str, votes: &str, tag: &str| {
+        let expected = ReleaseExpectations { tag: tag.parse().ok(), ..ReleaseExpectations::default() };
+        let policy = sample_policy(&format!("quorum = 2\n{rules}"), "");
+        let verdict = SampleImage::new("app", &[votes]).verdict(&policy, &expected);
+        verdict.repairs.into_iter().flat_map(|repair| repair.lines).collect::<Vec<_>>()
+    };
+
+    for (votes, tag, line) in [
+        ("a main main", "1.4.2", defaults("*.*.*")),
+        ("a main main", "1.4", defaults("*.*")),
+        ("a main main", "57", defaults("5*")),
+        ("a main main", "v1.4.2", defaults("v*")),
+        ("a viewer-v1.4.2 viewer-v1.4.2", "1.4.2", r#"git_tags = "viewer-v{version}""#.to_owned()),
+    ] {
+        assert_eq!(list_lines("", votes, tag), std::slice::from_ref(&line), "{tag} of {votes}");
+        assert_eq!(verify(&line, &[votes], tag), None, "{tag} of {votes}");
+    }
+
+    let rules = "tag = [{ name = '{version}', rule = 'immutable' }]";
+    assert_eq!(list_lines(rules, "a main main", "v1.4.2"), [r#"{ name = "v*", rule = "immutable" }"#]);
+    for (rules, votes) in [(rules, "a main main"), ("", "a v1.3.0 v1.3.0"), ("", "a v1.4.2 main")] {
+        assert_eq!(list_lines(rules, votes, "1.4.2"), [""; 0], "{votes}");
+    }
 }
 
 /// A caller of the library can plan a tag that its request did not name.
@@ -150,7 +211,7 @@ fn a_version_tag_needs_its_quorum_from_votes_that_state_a_fitting_version_or_non
 fn no_approval_writes_a_version_tag_whose_quorum_needs_another_version() {
     let tag = "1.4.2".parse().unwrap();
     for (other, result) in
-        [("v1.3.0", Some(Reason::TagVersion)), ("v1.3", Some(Reason::TagVersion)), ("main", None)]
+        [("v1.3.0", Some(Reason::TagVersion)), ("main", Some(Reason::TagVersion)), ("v1.4.2", None)]
     {
         let verdict = promote("", &SampleImage::new("app", &[format!("a v1.4.2 {other}")]), "latest");
         let approval = verdict.approval().unwrap();
@@ -166,7 +227,9 @@ fn no_approval_writes_a_version_tag_whose_quorum_needs_another_version() {
 fn a_vote_for_another_version_does_not_complete_a_raised_quorum() {
     let (tag, quorum) = ("1.4.2".parse().ok(), NonZeroU32::new(3));
     let expected = ReleaseExpectations { quorum, tag, ..ReleaseExpectations::default() };
-    for (third_vote, refusal) in [("v1.4.2", None), ("main", None), ("v1.3.0", Some(Reason::TagVersion))] {
+    for (third_vote, refusal) in
+        [("v1.4.2", None), ("main", Some(Reason::TagVersion)), ("v1.3.0", Some(Reason::TagVersion))]
+    {
         let image = SampleImage::new("app", &[format!("a v1.4.2 v1.4.2 {third_vote}")]);
         let verdict = image.verdict(&sample_policy("quorum = 2", ""), &expected);
         assert_eq!(verdict.approval().is_none().then(|| verdict.refusals[0].reason), refusal, "{third_vote}");
@@ -206,12 +269,6 @@ fn a_vote_for_a_prerelease_does_not_complete_a_raised_quorum_for_latest() {
             SampleImage::new("app", &[format!("a v2.0.0 v2.0.0 {third_vote}")]).verdict(&policy, &expected);
         assert_eq!(verdict.approval().is_none().then(|| verdict.refusals[0].reason), refusal, "{third_vote}");
     }
-}
-
-#[test]
-fn without_tag_rules_any_version_fits_until_a_commit_with_a_version_has_the_quorum() {
-    assert_eq!(verify("", &["a main main", "b v1.5.0"], "1.9.0"), None);
-    assert_eq!(verify("", &["a main main", "b v1.5.0 main"], "1.9.0"), Some(Reason::TagVersion));
 }
 
 #[test]
@@ -300,11 +357,9 @@ fn a_vote_for_another_version_does_not_confirm_the_tag_before_a_digest() {
     let expected = ReleaseExpectations { purpose, ..ReleaseExpectations::default() };
 
     for (votes, detail) in [
-        ("a v1.4.2 main", None),
-        (
-            "a v1.4.2 v1.3.0",
-            Some("too few votes state the version of `1.4.2`, and the others state another version"),
-        ),
+        ("a v1.4.2 v1.4.2", None),
+        ("a v1.4.2 main", Some("too few votes state the version of `1.4.2`")),
+        ("a v1.4.2 v1.3.0", Some("too few votes state the version of `1.4.2`")),
         (
             "a v1.3.0 v1.3.0",
             Some("`1.4.2` needs a release of the version in its name, and the votes state 1.3.0"),
@@ -312,16 +367,6 @@ fn a_vote_for_another_version_does_not_confirm_the_tag_before_a_digest() {
     ] {
         let verdict = SampleImage::new("app", &[votes]).verdict(&sample_policy("quorum = 2", ""), &expected);
         assert_eq!(verdict.refusals.first().map(|refusal| refusal.detail.as_str()), detail, "{votes}");
-    }
-}
-
-/// The webhook caches approvals, so the usual one must stay small.
-#[test]
-fn an_approval_only_keeps_single_votes_for_a_version_tag_with_several_stated_versions() {
-    for (votes, expected) in [("a v1.4.2 v1.4.2", 0), ("a v1.4.2 v1.3.0", 1)] {
-        let verdict = promote("", &SampleImage::new("app", &[votes]), "latest");
-        let rules = verdict.approval().unwrap().release.confirmed.by_rule.iter();
-        assert_eq!(rules.filter(|facts| facts.mixed_versions.is_some()).count(), expected, "{votes}");
     }
 }
 

@@ -193,7 +193,7 @@ fn the_answers_to_the_planner_decide_its_next_step() {
     planner.record_search(request.tag, Some(NewerReleaseResult::NewerRelease(tag("1.5.0"))));
     let PlanStep::Done(plan) = planner.next_step() else { panic!("no plan") };
     assert!(
-        matches!(&plan.steps[..], [TagStep::WriteNewer(_, newer), TagStep::Skip(_)] if *newer == tag("1.5.0"))
+        matches!(&plan.steps[..], [TagStep::Refuse(refusal), TagStep::Skip(_)] if refusal.reason == Reason::TagBehind)
     );
 
     // Without its entry in the log, 2.0.0 can neither keep `latest` nor lose it.

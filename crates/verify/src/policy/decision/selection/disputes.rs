@@ -3,13 +3,10 @@
 //! The selection also uses versions that a single vote states. Without a dispute, that only makes a release easier to
 //! name. With a dispute, one builder could give the disputed version to an earlier commit of the same image.
 
-use quorate_types::oci::Tag;
-
 use super::ReleaseSelector;
 use crate::policy::decision::ownership::VersionTagTarget;
 use crate::policy::decision::release::Release;
 use crate::policy::decision::vote::VoteGroup;
-use crate::policy::model::names::fits_version_tag;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::question::VerdictPurpose;
 
@@ -69,19 +66,12 @@ impl<'a> ReleaseSelector<'a> {
         self.is_promotion() && is_time_unconfirmed && !has_time(disputed) && !has_time(approved)
     }
 
-    /// Whether the request has a version or line of `disputed`, and no quorum states it for a selected release.
+    /// Whether the request has a version of `disputed`, and no quorum states it for a selected release.
     fn loses_version_to_few_votes(&self, disputed: &Release, selected: &[&Release]) -> bool {
         let mut versions = self.names.iter().filter_map(|name| name.version());
-        let loses_version = versions.any(|version| {
+        versions.any(|version| {
             disputed.version_names.contains(version) && !is_confirmed_for_any(version, selected)
-        });
-
-        let mut tags = self.expected.named_tags().iter().chain(self.source_version_tag());
-        let loses_line = tags.any(|tag| {
-            fits_version_tag(tag, &disputed.version_names)
-                && selected.iter().any(|release| fits_only_by_few_votes(release, tag))
-        });
-        loses_version || loses_line
+        })
     }
 
     /// For the image under a tag: whether its index was released as `disputed`, which is newer than `approved`. Without
@@ -101,11 +91,4 @@ impl<'a> ReleaseSelector<'a> {
 
 fn is_confirmed_for_any(version: &ReleaseVersion, releases: &[&Release]) -> bool {
     releases.iter().any(|release| release.confirmed.versions.contains(version))
-}
-
-/// Without tag rules: whether a version tag fits a release only by a version that too few votes state.
-fn fits_only_by_few_votes(release: &Release, tag: &Tag) -> bool {
-    let nameable = release.confirmed.facts_for_check(tag).and_then(|facts| facts.nameable_versions.as_ref());
-    nameable.is_some_and(|versions| fits_version_tag(tag, versions))
-        && !fits_version_tag(tag, &release.confirmed.versions)
 }

@@ -31,6 +31,7 @@ fn choose_remedies(
         has_other_tag: false,
         is_from_before_votes: false,
         has_newer_alarm: false,
+        precedes_each_quorum: false,
         withdrawal: Some(SafeWithdrawal::Images),
         is_public_copy: false,
     };
@@ -280,6 +281,7 @@ fn a_release_that_only_the_log_lacks_is_submitted_and_keeps_its_tags() {
             has_other_tag: false,
             is_from_before_votes: false,
             has_newer_alarm: false,
+            precedes_each_quorum: false,
             withdrawal: Some(SafeWithdrawal::Images),
             is_public_copy: false,
         };

@@ -11,6 +11,9 @@ use crate::policy::tests::vectors::sample_key;
 const REVOKED: &str =
     "[[builder]]\nname = 'stolen'\noperator = 'stolen'\nkey = 'stolen.pub'\nrevoked = 'compromised'";
 
+const ANY_VERSION: &str =
+    "tag = [{ name = '*.*.*', rule = 'immutable' }, { name = 'latest', rule = 'newest' }]";
+
 /// An image with the `counted` votes, and with a vote of the revoked key for each of `revoked`.
 fn new_image(counted: &[&str], revoked: &[&str]) -> SampleImage {
     let mut stolen =
@@ -39,6 +42,7 @@ fn list_remedies(lines: &str, tag: &str, image: &SampleImage, change: fn(&mut Al
         has_other_tag: true,
         is_from_before_votes: false,
         has_newer_alarm: false,
+        precedes_each_quorum: false,
         withdrawal: None,
         is_public_copy: false,
     };
@@ -56,12 +60,12 @@ fn add_successor(alarm: &mut Alarm<'_>) {
 }
 
 #[test]
-fn a_deletion_is_only_left_out_if_a_new_vote_is_enough() {
+fn a_deletion_is_only_left_out_for_a_release_that_has_lost_a_vote() {
     for (quorum, tag, counted, revoked, expected) in [
         (2, "1.5.0", "5 v1.5.0", "5 v1.5.0", "ReplaceVote (RemoveTag)"),
         (2, "1.5", "5 v1.5.0", "5 v1.5.0", "ReplaceVote (RemoveTag)"),
         (2, "1.5.0", "5 -", "5 v1.5.0", "ReplaceVote RemoveTag"),
-        (1, "1.5.0", "5 -", "5 v1.5.0", "ReplaceVote RemoveTag"),
+        (1, "1.5.0", "5 -", "5 v1.5.0", "ReplaceVote (RemoveTag)"),
         (3, "1.5.0", "5 v1.5.0", "5 v1.5.0", "ReplaceVote RemoveTag"),
         (2, "9.0.0", "5 v1.5.0", "5 v1.5.0", "ReplaceVote RemoveTag"),
         (2, "9.0.0", "5 v1.5.0", "5 v9.0.0", "ReplaceVote RemoveTag"),
@@ -82,9 +86,43 @@ fn a_deletion_is_only_left_out_if_a_new_vote_is_enough() {
 }
 
 #[test]
+fn a_release_that_has_lost_a_vote_is_never_older_than_the_quorum() {
+    let renewed = &SampleImage::new("new", &["6 v1.6.0 v1.6.0"]);
+    let withdrawn = withdraw(["app"]);
+    for (lines, revoked, is_excused) in [
+        ("", "5 v1.5.0", false),
+        ("", "5 -", true),
+        (&withdrawn, "5 v1.5.0", true),
+        ("min_sequence = 6", "5 v1.5.0", true),
+    ] {
+        let policy = sample_policy(&format!("quorum = 2\n{lines}\n{LINES}\n{REVOKED}"), "");
+        let old = &new_image(&["5 v1.5.0"], &[revoked]);
+        let results = judge_tags(&policy, &[("1.5.0", old), ("1.5", old), ("1.6.0", renewed)], &[]);
+        assert_eq!(
+            ["1.5.0", "1.5"].map(|tag| results[tag].is_excused),
+            [is_excused; 2],
+            "{lines}, {revoked}"
+        );
+    }
+}
+
+#[test]
+fn a_release_from_before_the_quorum_only_gets_its_deletion_once_it_is_withdrawn() {
+    let old = &new_image(&["5 -"], &["5 v1.5.0"]);
+    for (line, expected) in
+        [(String::new(), "ReplaceVote (RemoveTag)"), (withdraw(["app"]), "ReplaceVote RemoveTag")]
+    {
+        let found = list_remedies(&format!("quorum = 2\n{line}"), "1.5.0", old, |alarm| {
+            alarm.precedes_each_quorum = true
+        });
+        assert_eq!(found, expected, "{line}");
+    }
+}
+
+#[test]
 fn revoked_votes_without_a_version_are_found_with_their_builder() {
     let image = &new_image(&["5 main"], &["5 main"]);
-    let policy = sample_policy(&format!("quorum = 2\n{REVOKED}"), "");
+    let policy = sample_policy(&format!("quorum = 2\n{ANY_VERSION}\n{REVOKED}"), "");
     let results = judge_tags(&policy, &[("1.5.0", image), ("latest", image)], &[]);
     for tag in ["1.5.0", "latest"] {
         let check = &results[tag].check;
@@ -142,7 +180,8 @@ fn revoked_votes_are_the_only_gap_if_the_check_of_the_tag_needs_nothing_else() {
     let without_platform = format!("{withdrawn}\nsince = {{ 'linux/arm64' = 1 }}");
 
     for (lines, votes, is_only_gap) in [
-        ("quorum = 2", "5 main", true),
+        (&format!("quorum = 2\n{ANY_VERSION}"), "5 main", true),
+        (&"quorum = 2".to_owned(), "5 main", false),
         (&withdrawn, "5 v1.5.0", true),
         (&without_platform, "5 v1.5.0", false),
     ] {

@@ -103,13 +103,13 @@ fn the_votes_for_other_versions_of_a_commit_do_not_change_a_named_version() {
 
 /// Here, each builder has its own git refs. The first builder always states 1.4.3.
 #[test]
-fn without_tag_rules_a_version_tag_needs_a_second_vote_for_its_version_or_for_none() {
+fn without_tag_rules_a_version_tag_needs_a_second_vote_for_its_version() {
     let refs = ["-", "main", "v1.4.3-rc.1", "v1.4.3", "v1.43.0"];
     let policy = sample_policy("quorum = 2", "");
 
     for others in refs.into_iter().flat_map(|second| refs.map(|third| [second, third])) {
         let image = SampleImage::new("app", &[format!("a v1.4.3 {}", others.join(" "))]);
-        let has_quorum = others.contains(&"main") || others.contains(&"v1.4.3");
+        let has_quorum = others.contains(&"v1.4.3");
         for check in list_tag_checks("1.4.3") {
             assert_eq!(image.verdict(&policy, &check).approval().is_some(), has_quorum, "{others:?}");
         }
