@@ -292,7 +292,7 @@ in
       "op"
       "raw"
     ]) "ghcr" "How the recipes log in to the registry.";
-    policy = option types.str pure.defaultPolicy "The policy file, relative to the justfile.";
+    policy = option types.str pure.defaultPolicy "The path of the policy on the default branch, relative to the justfile.";
     auth.op.usernameRef = option (types.nullOr types.str) null "The 1Password reference of the user name, `op://VAULT/ITEM/FIELD`.";
     auth.op.passwordRef = option (types.nullOr types.str) null "The 1Password reference of the password, `op://VAULT/ITEM/FIELD`.";
     nix2containerInput = option types.unspecified nix2container "The nix2container flake that builds the images.";

@@ -423,9 +423,11 @@ rec {
         "  *) echo \"error: there is no image $name\" >&2; exit 2 ;;"
         "esac"
       ];
-      judge = verb: "${quorate verb} --policy ${quote policy}";
-      # `promote` only notices a withdrawal on the default branch if it finds the policy itself.
-      promote = if policy == defaultPolicy then "unset QUORATE_POLICY; ${quorate "promote"}" else judge "promote";
+      # The checkout of a release has an old policy, so the recipes read the default branch.
+      ifOtherPolicy = text: if policy == defaultPolicy then "" else text;
+      judge = verb: "unset QUORATE_POLICY; ${quorate verb} --fetch-policy${ifOtherPolicy " --policy ${quote policy}"}";
+      # The options of the caller override these variables.
+      attest = ifOtherPolicy "QUORATE_POLICY=${quote policy} QUORATE_FETCH_POLICY=true " + quorate "attest";
 
       # The modes `raw` and `op` have one login for any host. With several hosts, it is that of the default registry.
       host = path: head (split "/" path);
@@ -496,13 +498,13 @@ rec {
           ++ [
             "nix build \".#imagesBySystem.$system.${attribute}\" --out-link \"result-$system\""
             # The target equals the target in the vote of a CI job that builds the package.
-            "${quorate "attest"} \"$repository:$tag\" --platform \"$system\" --target \"$name-image\" --result \"result-$system\" \${more[@]+\"\${more[@]}\"}"
+            "${attest} \"$repository:$tag\" --platform \"$system\" --target \"$name-image\" --result \"result-$system\" \${more[@]+\"\${more[@]}\"}"
           ]
         )
       )
       (recipe "Move the tag TO to the candidate, if the candidate has a quorum. With an empty TO, the tag rules of the policy apply"
         "image-promote $name $to=\"latest\" $tag=\"\""
-        (find ++ candidate ++ [ "${promote} \"$repository:$tag\" \${to:+--tag \"$to\"}" ])
+        (find ++ candidate ++ [ "${judge "promote"} \"$repository:$tag\" \${to:+--tag \"$to\"}" ])
       )
       (recipe "Verify a release" "image-verify $name $tag=\"latest\"" (
         find ++ [ "${judge "verify"} \"$repository:$tag\"" ]

@@ -62,8 +62,8 @@ check_scripts() {
 
     mkdir -p "$scratch/steps"
     extract_steps "$scratch/steps"
-    # Steps get their variables from `env:`, and have messages with backticks in single quotes.
-    shellcheck --shell=bash --exclude=SC2016,SC2153 "$scratch"/steps/*
+    # Steps source files by a variable path, get their variables from `env:`, and have messages with backticks in single quotes.
+    shellcheck --shell=bash --exclude=SC1091,SC2016,SC2153 "$scratch"/steps/*
 }
 
 # check_at_most LIMIT COUNT WHAT

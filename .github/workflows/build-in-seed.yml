@@ -74,6 +74,9 @@ jobs:
       - uses: $/.github/actions/setup
         with:
           built: ${{ inputs.quorate }}
+      # A policy file of a git tag is refused, unless its commit is named.
+      - id: policy
+        run: echo "commit=$(git rev-parse HEAD)" >>"$GITHUB_OUTPUT"
       - id: seed
         uses: $/.github/actions/verify
         with:
@@ -83,6 +86,8 @@ jobs:
           trusted-root: ${{ inputs.trusted-root }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
+        env:
+          QUORATE_POLICY_REF: ${{ steps.policy.outputs.commit }}
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false

@@ -46,8 +46,8 @@ on:
           {"system": "aarch64-linux", "runs-on": "ubuntu-24.04-arm"}]
       runs-on:
         description: >-
-          The runner that pushes and signs. The default is the runner that builds. If that machine is kept between jobs,
-          name another runner, because a build could leave a program that reads the key
+          The runner that pushes and signs. The default is the runner that builds, if GitHub hosts it. If you build on your
+          own runners, name one that builds nothing, or that is new for each job: a build could leave a program that reads the key
         type: string
         default: ""
       registry:
@@ -68,7 +68,8 @@ on:
         default: ""
       policy:
         description: >-
-          The policy of the commit. It selects the log of the vote, and its release tags are refused as candidate tags
+          A policy file of the commit. It selects the log of the vote, and its release tags are refused as candidate tags. If
+          empty, `quorate.toml` of the default branch selects the log
         type: string
         default: ""
       trusted-root:
@@ -76,7 +77,7 @@ on:
         type: string
         default: ""
       transparency:
-        description: What confirms the vote, as in the policy. One of rekor, rekor-v2, timestamp and none
+        description: What confirms the vote, instead of the level of the policy. One of rekor, rekor-v2, timestamp and none
         type: string
         default: ""
       only-public-source:
@@ -199,6 +200,14 @@ jobs:
       X64: ${{ runner.arch == 'X64' && steps.setup.outputs.built || '' }}
       ARM64: ${{ runner.arch == 'ARM64' && steps.setup.outputs.built || '' }}
     steps:
+      # The job `image` needs this job, so a runner that fails here never gets the key.
+      - if: inputs.runs-on == ''
+        run: |
+          if [ "${RUNNER_ENVIRONMENT-}" != self-hosted ]; then exit 0; fi
+          echo '::error title=quorate::The images would be signed on the self-hosted runner that builds them, where a build can' \
+            'leave a program that reads the key. Give images.yml the input `runs-on`, with a runner that builds nothing, or' \
+            'with one that is new for each job'
+          exit 2
       - id: setup
         if: inputs.quorate == ''
         uses: $/.github/actions/setup
@@ -268,11 +277,6 @@ jobs:
       matrix:
         include: ${{ fromJSON(needs.find.outputs.jobs || inputs.systems) }}
     steps:
-      - if: runner.environment == 'self-hosted' && inputs.runs-on == ''
-        run: >-
-          echo '::warning title=quorate::This job signs on the runner that builds. If that machine is kept between jobs,
-          a build can leave a program that reads the key. Then give images.yml the input `runs-on`, with a runner that
-          builds nothing'
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false

@@ -2,6 +2,7 @@
 # from your own workflow, as described in docs/reference/actions.md.
 #
 # Both jobs check out the default branch, not the commit that is released: a release is never judged by its own policy.
+# Each decision fetches the policy again, and follows it during a wait.
 name: release
 
 on:
@@ -93,7 +94,7 @@ on:
       policy-ref:
         description: >-
           The branch, tag or commit with the policy and the files that it names, instead of the default branch. It must
-          not be the commit that is released
+          not be the commit that is released. During a wait, only a branch is read again
         type: string
         default: ""
       policy-digest:
@@ -255,6 +256,16 @@ jobs:
           policy: ${{ inputs.policy }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
+      - name: Select the source of the policy
+        env:
+          REF: ${{ inputs.policy-ref }}
+        run: | # zizmor: ignore[github-env] git has confirmed the name
+          branch="${REF#refs/heads/}"
+          if [ -z "$REF" ] || git show-ref --verify --quiet "refs/remotes/origin/$branch"; then
+            printf '%s\n' QUORATE_FETCH_POLICY=true "QUORATE_POLICY_REF=origin/${branch:-HEAD}"
+          else
+            echo "QUORATE_POLICY_REF=$(git rev-parse HEAD)"
+          fi >>"$GITHUB_ENV"
       # In the next job, a release without votes would hold up hotfixes and withdrawals. That job reports a failure.
       - id: votes
         name: Wait for the votes
@@ -349,6 +360,16 @@ jobs:
         with:
           ref: ${{ inputs.policy-ref || github.event.repository.default_branch }}
           persist-credentials: false
+      - name: Select the source of the policy
+        env:
+          REF: ${{ inputs.policy-ref }}
+        run: | # zizmor: ignore[github-env] git has confirmed the name
+          branch="${REF#refs/heads/}"
+          if [ -z "$REF" ] || git show-ref --verify --quiet "refs/remotes/origin/$branch"; then
+            printf '%s\n' QUORATE_FETCH_POLICY=true "QUORATE_POLICY_REF=origin/${branch:-HEAD}"
+          else
+            echo "QUORATE_POLICY_REF=$(git rev-parse HEAD)"
+          fi >>"$GITHUB_ENV"
       - uses: $/.github/actions/setup
         with:
           built: ${{ needs.assemble.outputs.quorate }}
@@ -440,6 +461,8 @@ jobs:
           COMMIT: ${{ matrix.commit }}
           TAGS: ${{ steps.late.outputs.tags }}
           TO: ${{ inputs.copy-to }}
+          LATE_VOTES_REMOTE: origin
+          LATE_VOTES_LOGIN: x-access-token:${{ github.token }}
           GITHUB_TOKEN: ${{ github.token }}
           LOGIN: ${{ secrets.REGISTRY_PASSWORD && format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
           TO_LOGIN: ${{ secrets.COPY_PASSWORD && format('{0}:{1}', secrets.COPY_USERNAME || github.actor, secrets.COPY_PASSWORD) }}

@@ -53,13 +53,12 @@ jobs:
     env:
       CANDIDATE: git.toph.so/toph/dojo:git-${{ github.sha }}
       COMMIT: ${{ github.sha }}
-      QUORATE_POLICY: quorate.toml
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{ github.actor }}:${{ secrets.REGISTRY_TOKEN }}
     steps:
-      # The checkout keeps its login, with which `--fetch-policy` reads the default branch.
+      # The checkout keeps its login, with which `promote` follows the policy of the default branch.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.event.repository.default_branch }}
-      - run: quorate assemble "$CANDIDATE" --fetch-policy --from-tags "$CANDIDATE" --suffix amd64
-      - run: quorate promote "$CANDIDATE" --fetch-policy --tag main --expect-commit "$COMMIT" --wait 1h
+      - run: quorate assemble "$CANDIDATE" --from-tags "$CANDIDATE" --suffix amd64
+      - run: quorate promote "$CANDIDATE" --tag main --expect-commit "$COMMIT" --wait 1h

@@ -52,7 +52,7 @@ spec:
       description: The repository of the image
       default: $CI_REGISTRY_IMAGE
     systems:
-      description: The Nix systems to build for. Each needs a runner with the tag `nix-<system>`
+      description: The Nix systems to build for. Each needs a runner with the tag `nix-<system>`, which only builds
       type: array
       default: [x86_64-linux, aarch64-linux]
     policy:
@@ -60,7 +60,8 @@ spec:
       default: quorate.toml
     policy-ref:
       description: >-
-        Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`
+        Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`. During a
+        wait, only a branch is read again
       default: ""
     policy-digest:
       description: Accept only the policy with this SHA-256 digest. With `any`, only the variable QUORATE_POLICY_DIGEST applies
@@ -566,7 +567,7 @@ quorate:build:
 quorate:image:
   stage: $[[ inputs.build-stage ]]
   image: $[[ inputs.job-image ]]
-  tags: [nix-$QUORATE_JOB_SYSTEM]
+  # This job signs, so it has no tag of a runner that builds.
   # With its job token, a build can upload any artifact, and write any cache. Their files would replace those of this
   # checkout, and a dotenv report would set variables of this job. So the job downloads the images itself.
   needs: [{ job: "quorate:build", artifacts: false }]
@@ -594,8 +595,8 @@ quorate:image:
     QUORATE_JOB_PREFIX: { value: "$[[ inputs.commit-prefix ]]", expand: false }
     QUORATE_JOB_BUILDER: { value: "$[[ inputs.builder ]]", expand: false }
     QUORATE_JOB_KEY: { value: "$[[ inputs.key ]]", expand: false }
-    # The policy of the commit only prepares the vote, for example by choosing its log. It approves nothing.
     QUORATE_JOB_POLICY: { value: "$[[ inputs.policy ]]", expand: false }
+    QUORATE_JOB_POLICY_REF: { value: "$[[ inputs.policy-ref ]]", expand: false }
   # A failed image fails the job, after the other images are pushed.
   script:
     # This job passes the program that it compiles to the later jobs. It takes none from the commit or from the build.
@@ -694,6 +695,31 @@ quorate:image:
         echo "hint: set the input \`repository\`, and put its login into the variable DOCKER_AUTH_CONFIG" >&2
         exit 2
       fi
+    - &policy |
+      # Gives each later git of this shell a setting, in addition to those of the job: add_git_setting NAME VALUE
+      add_git_setting() {
+          local count="${GIT_CONFIG_COUNT:-0}"
+          export "GIT_CONFIG_KEY_$count=$1" "GIT_CONFIG_VALUE_$count=$2" "GIT_CONFIG_COUNT=$((count + 1))"
+      }
+      # A release is never judged by its own policy. Each command fetches the branch of the policy, and follows it during a wait.
+      policy_ref="${QUORATE_JOB_POLICY_REF:-$CI_DEFAULT_BRANCH}"
+      case "$policy_ref" in refs/*) ;; *) policy_ref="refs/heads/$policy_ref" ;; esac
+      fetch_policy_commit() {
+        GIT_TERMINAL_PROMPT=0 git fetch --quiet --depth=1 --no-tags --no-write-fetch-head "$remote" "+$policy_ref:refs/quorate/policy"
+      }
+      # Only `origin` follows the `clone_url` of the runner, but the job image may lack its login.
+      remote=origin
+      if ! fetch_policy_commit; then
+        remote=gitlab
+        add_git_setting "remote.$remote.url" "$CI_REPOSITORY_URL"
+        fetch_policy_commit
+      fi
+      case "$policy_ref" in
+        refs/heads/*) QUORATE_FETCH_POLICY=true QUORATE_POLICY_REF="$remote/${policy_ref#refs/heads/}" ;;
+        *) QUORATE_FETCH_POLICY=false QUORATE_POLICY_REF="$(git rev-parse 'refs/quorate/policy^{commit}')" ;;
+      esac
+      export QUORATE_FETCH_POLICY QUORATE_POLICY_REF
+      if [ "${QUORATE_JOB_POLICY_DIGEST-}" = any ]; then QUORATE_JOB_POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
     - |
       # Writes a response of GitLab's API to the file "response": call_api PATH
       call_api() {
@@ -867,26 +893,15 @@ quorate:assemble:
   script:
     - *install
     - *registry
-    - &policy |
-      # A release is never judged by its own policy: all files are those of the default branch.
-      policy_ref="${QUORATE_JOB_POLICY_REF:-$CI_DEFAULT_BRANCH}"
-      case "$policy_ref" in refs/*) ;; *) policy_ref="refs/heads/$policy_ref" ;; esac
-      check_out_policy() {
-        # Only `origin` follows the `clone_url` of the runner, but the job image may lack its login.
-        remote=origin
-        if ! GIT_TERMINAL_PROMPT=0 git fetch --quiet --depth=1 "$remote" "$policy_ref"; then
-          remote="$CI_REPOSITORY_URL"
-          git fetch --quiet --depth=1 "$remote" "$policy_ref"
-        fi
-        git checkout --quiet --force --detach FETCH_HEAD
-        if [ ! -e "$QUORATE_JOB_POLICY" ]; then
-          echo "error: $policy_ref does not have the policy $QUORATE_JOB_POLICY" >&2
-          echo "hint: merge it there, or name its branch in the input \`policy-ref\`" >&2
-          exit 2
-        fi
-      }
-      check_out_policy
-      if [ "${QUORATE_JOB_POLICY_DIGEST-}" = any ]; then QUORATE_JOB_POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
+    - *policy
+    - &check-out |
+      # The other files, such as the empty release page, do not come from the release either.
+      git checkout --quiet --force --detach refs/quorate/policy
+      if [ ! -e "$QUORATE_JOB_POLICY" ]; then
+        echo "error: $policy_ref does not have the policy $QUORATE_JOB_POLICY" >&2
+        echo "hint: merge it there, or name its branch in the input \`policy-ref\`" >&2
+        exit 2
+      fi
     - |
       mkdir -p quorate-indexes
       failed=0 seconds='' ref=''
@@ -954,7 +969,7 @@ quorate:promote:
         #   late-votes explain-pending IMAGE COMMIT    the same, for a job that then fails
         #
         # LATE_VOTES_REMOTE is the name or address of the git repository, and LATE_VOTES_LOGIN its USER:PASSWORD. With them, a
-        # version is skipped unless its git tag points to its commit.
+        # version is skipped unless its git tag points to its commit. `quorate` also fetches the policy with that login.
         set -euo pipefail
 
         readonly ROWS='[.repositories[]?.releases[]] | reverse'
@@ -974,12 +989,17 @@ quorate:promote:
                 jq --exit-status --null-input 'input.pending' >/dev/null
         }
 
-        # The login is in no argument and in no file.
-        list_git_tags() {
-            local helper='!f() { printf "username=%s\npassword=%s\n" "${LATE_VOTES_LOGIN%%:*}" "${LATE_VOTES_LOGIN#*:}"; }; f'
-            GIT_TERMINAL_PROMPT=0 git ${LATE_VOTES_LOGIN:+-c credential.helper= -c "credential.helper=$helper"} \
-                ls-remote --tags -- "$LATE_VOTES_REMOTE"
+        # Gives git the login for the remote, also for the policy that `quorate` fetches. The login is in no argument and in no file.
+        log_in_to_remote() {
+            local name count="${GIT_CONFIG_COUNT:-0}" helper
+            name="credential.$(git ls-remote --get-url -- "$LATE_VOTES_REMOTE").helper"
+            # The empty value turns off the helpers of the machine, which would store the login.
+            for helper in '' '!f() { printf "username=%s\npassword=%s\n" "${LATE_VOTES_LOGIN%%:*}" "${LATE_VOTES_LOGIN#*:}"; }; f'; do
+                export "GIT_CONFIG_KEY_$count=$name" "GIT_CONFIG_VALUE_$count=$helper" "GIT_CONFIG_COUNT=$((++count))"
+            done
         }
+
+        list_git_tags() { GIT_TERMINAL_PROMPT=0 git ls-remote --tags -- "$LATE_VOTES_REMOTE"; }
 
         # Sets `git_tags`, the exit code `status`, and `rows`, oldest first: read_plan REPOSITORY PREFIX
         read_plan() {
@@ -1058,6 +1078,7 @@ quorate:promote:
             if [ -z "${!name-}" ]; then unset "$name"; fi
         done
         export QUORATE_CI=none
+        if [[ ${LATE_VOTES_REMOTE-} && ${LATE_VOTES_LOGIN-} ]]; then log_in_to_remote; fi
 
         case "${1-} $#" in
         'list 3')
@@ -1094,31 +1115,12 @@ quorate:promote:
     - *install
     - *registry
     - *policy
-    - |
-      # If the project has overridden `needs`, this job waits itself. The release may be withdrawn meanwhile.
-      if [ ! -f quorate-wait ] && [ -z "${QUORATE_JOB_MANUAL-}" ] && [ -n "$QUORATE_JOB_WAIT" ]; then
-        # With all votes, the next job only has to outlast an outage.
-        echo 5m >quorate-wait
-        if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
-        invalid='' judged=''
-        for index in quorate-indexes/*; do
-          if [ ! -f "$index" ]; then continue; fi
-          repository="$QUORATE_JOB_REPOSITORY"
-          if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
-          status=0
-          quorate promote --dry-run ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
-            "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$CI_COMMIT_SHA" "--wait=$QUORATE_JOB_WAIT" \
-            ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} -- "$repository@$(cat "$index")" || status=$?
-          if [ "$status" != 0 ]; then : >quorate-wait; fi
-          if [ "$status" = 2 ]; then invalid=yes; else judged=yes; fi
-        done
-        # An invalid request for one image must not stop the other images.
-        if [ -n "$invalid" ] && [ -z "$judged" ]; then exit 2; fi
-        check_out_policy
-      fi
+    - *check-out
     - |
       mkdir -p quorate-pages
-      failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait=''
+      failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA"
+      # If the project has overridden `needs`, this job waits for the votes itself.
+      wait="$QUORATE_JOB_WAIT"
       if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
       # The commit may have further versions. `late_votes` needs the git tag too.
       if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
@@ -1166,14 +1168,15 @@ quorate:promote:
         repository="$QUORATE_JOB_REPOSITORY" has_index=yes
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
         image="$repository$source_tag@$(cat "$index")"
+        promote_release "$image" "$commit" "$QUORATE_JOB_TAGS" && continue
+        status=$?
         if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] && check_pending is-pending "$image"; then
           # A later job that only takes the artifacts of this job gets no digest.
           : >"$index"
           if [ -f quorate-index ]; then : >quorate-index; fi
           continue
         fi
-        promote_release "$image" "$commit" "$QUORATE_JOB_TAGS" && continue
-        failed=$?
+        failed=$status
         check_pending explain-pending "$image" 2>/dev/null || :
       done
       if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
@@ -1225,6 +1228,7 @@ quorate:wait:
     - *install
     - *registry
     - *policy
+    - *check-out
     - |
       # With all votes, the next job only has to outlast an outage.
       echo 5m >quorate-wait

@@ -80,6 +80,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::actions::trials,
             jobs::build_scripts::trials,
             jobs::current_policy::trials,
+            jobs::moved_pin::trials,
             jobs::gitlab::trials,
             jobs::handed_over::trials,
             jobs::hostile_build::trials,

@@ -11,8 +11,7 @@ inputs:
   keep:
     description: >-
       The input `keep` of the action `build`. Download that artifact in the first step of the job, with version 3 of
-      actions/download-artifact, to the folder `quorate-artifacts/KEEP` in `runner.temp`. Otherwise, this action downloads it,
-      which is only safe on a runner that refuses `::set-env` and `::add-path`
+      actions/download-artifact, to the folder `quorate-artifacts/KEEP` in `runner.temp`
     default: build
   flake-output:
     description: >-
@@ -36,7 +35,8 @@ inputs:
     default: main
   policy:
     description: >-
-      The policy of the commit. It selects the log of the vote, and its release tags are refused as candidate tags
+      A policy file on the disk. It selects the log of the vote, and its release tags are refused as candidate tags. If
+      empty, `quorate.toml` of the default branch selects the log
     default: ""
   system:
     description: The system of the image, such as `aarch64-linux`. An image for another system is refused
@@ -106,22 +106,16 @@ runs:
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/../../../.github/actions/setup/version.sh"
     # A failed download can print a runner command of the build, and earlier actions such as the checkout still clean up.
-    - id: artifact
-      name: Look for the downloaded build
+    - name: Look for the downloaded build
       if: inputs.built != ''
       shell: bash
       env:
         FOLDER: ${{ runner.temp }}/quorate-artifacts/${{ inputs.keep }}
       run: |
         if [ -d "$FOLDER" ]; then exit 0; fi
-        echo missing=true >>"$GITHUB_OUTPUT"
-        echo '::warning title=quorate::This job downloads the build after its checkout. If the runner obeys set-env commands, a build' \
-          'can then run code beside the key. Make actions/download-artifact the first step of the job: see the input `keep` of this action'
-    - if: steps.artifact.outputs.missing == 'true'
-      uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
-      with:
-        name: ${{ inputs.keep }}
-        path: ${{ runner.temp }}/quorate-artifacts/${{ inputs.keep }}
+        echo '::error title=quorate::This job has not downloaded the build. After the checkout, a download could let the build run' \
+          'code beside the key. Make actions/download-artifact the first step of the job: see the input `keep` of this action'
+        exit 2
     - if: inputs.built != ''
       shell: bash
       env:
@@ -175,7 +169,9 @@ runs:
         KEY: ${{ inputs.key }}
         POLICY: ${{ inputs.policy }}
         LOGIN: ${{ format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
+        JOB_TOKEN: ${{ github.token }}
       run: >-
+        . "$GITHUB_ACTION_PATH/../../../.github/actions/setup/git-login.sh";
         quorate attest
         "--builder=$BUILDER"
         ${KEY:+"--key=$KEY"}

@@ -8,8 +8,8 @@ inputs:
     description: The image or the index, preferably by digest (`host/repository@sha256:…`)
     required: true
   builder:
-    description: The builder's name in the policy
-    required: true
+    description: The builder's name in the policy. With `key`, you can leave it out
+    default: ""
   result:
     description: The path of the built image. For several systems, one line `SYSTEM=PATH` for each system
     default: result
@@ -39,8 +39,8 @@ inputs:
     default: ""
   policy:
     description: >-
-      The policy file, if it is not `quorate.toml`. It only configures the vote, for example by selecting a Rekor v2. It
-      approves nothing, so it may come from the commit that was built
+      A policy file on the disk. It only configures the vote, for example by selecting its log. If empty, the action
+      fetches `quorate.toml` from the default branch, if the job has a checkout
     default: ""
   bundle-out:
     description: A file that receives a copy of the bundle
@@ -49,7 +49,7 @@ inputs:
     description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
   transparency:
-    description: What confirms the vote, as in the policy. One of rekor, rekor-v2, timestamp and none
+    description: What confirms the vote, instead of the level of the policy. One of rekor, rekor-v2, timestamp and none
     default: ""
   only-public-source:
     description: Stop if a public log would get the name of a private repository, unless `transparency` names a log
@@ -86,6 +86,7 @@ runs:
       shell: bash
       env:
         GITHUB_TOKEN: ${{ github.token }}
+        JOB_TOKEN: ${{ github.token }}
         IMAGE: ${{ inputs.image }}
         BUILDER: ${{ inputs.builder }}
         RESULT: ${{ (inputs.build-metadata == '' && inputs.digests == '' || inputs.result != 'result') && inputs.result || '' }}
@@ -104,6 +105,7 @@ runs:
         SIGNING_CONFIG: ${{ inputs.signing-config }}
         ATTEST_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: |
+        . "$GITHUB_ACTION_PATH/../setup/git-login.sh"
         results=()
         while IFS= read -r result; do
           if [ -n "$result" ]; then results+=("--result=$result"); fi
@@ -114,7 +116,7 @@ runs:
           METADATA="$METADATA_FILE"
         fi
         quorate attest \
-          "--builder=$BUILDER" \
+          ${BUILDER:+"--builder=$BUILDER"} \
           "${results[@]}" \
           ${BUILT_IMAGE:+"--built-image=$BUILT_IMAGE"} \
           ${METADATA:+"--build-metadata=$METADATA"} \

@@ -10,7 +10,7 @@
 #   late-votes explain-pending IMAGE COMMIT    the same, for a job that then fails
 #
 # LATE_VOTES_REMOTE is the name or address of the git repository, and LATE_VOTES_LOGIN its USER:PASSWORD. With them, a
-# version is skipped unless its git tag points to its commit.
+# version is skipped unless its git tag points to its commit. `quorate` also fetches the policy with that login.
 # shellcheck disable=SC2016 # single quotes contain messages, and programs for jq and git
 set -euo pipefail
 
@@ -31,12 +31,17 @@ is_pending() {
         jq --exit-status --null-input 'input.pending' >/dev/null
 }
 
-# The login is in no argument and in no file.
-list_git_tags() {
-    local helper='!f() { printf "username=%s\npassword=%s\n" "${LATE_VOTES_LOGIN%%:*}" "${LATE_VOTES_LOGIN#*:}"; }; f'
-    GIT_TERMINAL_PROMPT=0 git ${LATE_VOTES_LOGIN:+-c credential.helper= -c "credential.helper=$helper"} \
-        ls-remote --tags -- "$LATE_VOTES_REMOTE"
+# Gives git the login for the remote, also for the policy that `quorate` fetches. The login is in no argument and in no file.
+log_in_to_remote() {
+    local name count="${GIT_CONFIG_COUNT:-0}" helper
+    name="credential.$(git ls-remote --get-url -- "$LATE_VOTES_REMOTE").helper"
+    # The empty value turns off the helpers of the machine, which would store the login.
+    for helper in '' '!f() { printf "username=%s\npassword=%s\n" "${LATE_VOTES_LOGIN%%:*}" "${LATE_VOTES_LOGIN#*:}"; }; f'; do
+        export "GIT_CONFIG_KEY_$count=$name" "GIT_CONFIG_VALUE_$count=$helper" "GIT_CONFIG_COUNT=$((++count))"
+    done
 }
+
+list_git_tags() { GIT_TERMINAL_PROMPT=0 git ls-remote --tags -- "$LATE_VOTES_REMOTE"; }
 
 # Sets `git_tags`, the exit code `status`, and `rows`, oldest first: read_plan REPOSITORY PREFIX
 read_plan() {
@@ -115,6 +120,7 @@ for name in QUORATE_{ADOPT,CREDS_ENV,PROMOTE_REF,PROMOTE_TAG,RELEASE_LOG_KEY,TRU
     if [ -z "${!name-}" ]; then unset "$name"; fi
 done
 export QUORATE_CI=none
+if [[ ${LATE_VOTES_REMOTE-} && ${LATE_VOTES_LOGIN-} ]]; then log_in_to_remote; fi
 
 case "${1-} $#" in
 'list 3')

@@ -1,7 +1,7 @@
 name: Publish a release page
 description: >-
   Writes one HTML file that verifies an approved image in a browser, and attaches it to a release on GitHub, Forgejo or
-  Gitea. Needs `quorate` on PATH. Attaching also needs `curl`, `jq` and a token with `contents: write`.
+  Gitea. Needs `quorate` on PATH, and a checkout. Attaching also needs `curl`, `jq` and a token with `contents: write`.
 
 inputs:
   image:
@@ -24,8 +24,10 @@ inputs:
     description: The URL of the newest release's page. The release page links to it
     default: ""
   policy:
-    description: The policy file. The page contains it, with its comments
-    default: quorate.toml
+    description: >-
+      A policy file on the disk, such as a generated one. If empty, the action fetches `quorate.toml`, or the path in
+      QUORATE_POLICY, from the default branch. The page contains the policy, with its comments
+    default: ""
   policy-digest:
     description: The SHA-256 digest that the policy must have. With `any`, only the job's QUORATE_POLICY_DIGEST applies
     default: any
@@ -59,6 +61,7 @@ runs:
       shell: bash
       env:
         GITHUB_TOKEN: ${{ github.token }}
+        JOB_TOKEN: ${{ github.token }}
         TEMP: ${{ runner.temp }}
         IMAGE: ${{ inputs.image }}
         PAGE: ${{ inputs.page }}
@@ -70,12 +73,11 @@ runs:
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
         PAGE_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: |
-        if [[ $POLICY == quorate.toml && ${QUORATE_POLICY:-$POLICY} != "$POLICY" && ! $QUORATE_POLICY -ef $POLICY ]]; then
-          echo '::warning title=quorate::This action reads quorate.toml, and not the file in QUORATE_POLICY. Set its input `policy`'
-        fi
+        . "$GITHUB_ACTION_PATH/../setup/git-login.sh"
+        if [ -z "$POLICY${QUORATE_POLICY_REF-}" ]; then export QUORATE_FETCH_POLICY=true; fi
         if [ "$POLICY_DIGEST" = any ]; then POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
         folder="$(mktemp -d "$TEMP/quorate-page.XXXXXX")"
-        quorate pack "--page=$PAGE" "--out=$folder/${NAME//\//-}" "--policy=$POLICY" "--policy-digest=$POLICY_DIGEST" \
+        quorate pack "--page=$PAGE" "--out=$folder/${NAME//\//-}" ${POLICY:+"--policy=$POLICY"} "--policy-digest=$POLICY_DIGEST" \
           ${CURRENT_URL:+"--current-url=$CURRENT_URL"} ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \
           ${EVIDENCE_FROM:+"--votes-from=$EVIDENCE_FROM"} ${PAGE_LOGIN:+--creds-env=PAGE_LOGIN} -- "$IMAGE"
         echo "folder=$folder" >>"$GITHUB_OUTPUT"

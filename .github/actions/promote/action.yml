@@ -1,7 +1,7 @@
 name: Promote a release
 description: >-
-  Moves tags to a candidate, but only if a quorum of builders agrees on it. Needs `quorate` on PATH, and `packages:
-  write` for ghcr.io.
+  Moves tags to a candidate, but only if a quorum of builders agrees on it. Needs `quorate` on PATH, a checkout with
+  `contents: read` for the policy, and `packages: write` for ghcr.io.
 
 inputs:
   image:
@@ -13,8 +13,9 @@ inputs:
     default: ""
   policy:
     description: >-
-      The policy file. It must not come from the commit that is released, so check out the default branch in this job
-    default: quorate.toml
+      A policy file on the disk, such as a generated one. It must not come from the commit that is released. If empty, the
+      action fetches `quorate.toml`, or the path in QUORATE_POLICY, from the default branch
+    default: ""
   policy-digest:
     description: The SHA-256 digest that the policy must have. With `any`, only the job's QUORATE_POLICY_DIGEST applies
     default: any
@@ -30,8 +31,8 @@ inputs:
     default: ${{ github.sha }}
   wait:
     description: >-
-      The maximum time to wait for missing votes, such as `30m`. The action does not notice a withdrawal during that time. So
-      wait with `dry-run`, check out the default branch again, and then run the action without `dry-run`
+      The maximum time to wait for missing votes, such as `30m`. A withdrawal during that time stops the promotion, unless
+      you set `policy`
     default: ""
   adopt:
     description: >-
@@ -117,6 +118,7 @@ runs:
       shell: bash
       env:
         GITHUB_TOKEN: ${{ github.token }}
+        JOB_TOKEN: ${{ github.token }}
         IMAGE: ${{ inputs.image }}
         TAGS: ${{ inputs.tags }}
         POLICY: ${{ inputs.policy }}
@@ -138,14 +140,13 @@ runs:
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
         PROMOTE_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: |
-        if [[ $POLICY == quorate.toml && ${QUORATE_POLICY:-$POLICY} != "$POLICY" && ! $QUORATE_POLICY -ef $POLICY ]]; then
-          echo '::warning title=quorate::This action reads quorate.toml, and not the file in QUORATE_POLICY. Set its input `policy`'
-        fi
+        . "$GITHUB_ACTION_PATH/../setup/git-login.sh"
+        if [ -z "$POLICY${QUORATE_POLICY_REF-}" ]; then export QUORATE_FETCH_POLICY=true; fi
         if [ "$POLICY_DIGEST" = any ]; then POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
         if [ "$QUORUM" = any ]; then QUORUM="${QUORATE_QUORUM-any}"; fi
         quorate promote \
           ${TAGS:+"--tag=$TAGS"} \
-          "--policy=$POLICY" \
+          ${POLICY:+"--policy=$POLICY"} \
           "--policy-digest=$POLICY_DIGEST" \
           "--quorum=$QUORUM" \
           "--expect-commit=$COMMIT" \

@@ -1,7 +1,7 @@
 name: Verify a release
 description: >-
-  Verifies an image before it runs, by the same rules as a cluster. Needs `quorate` on PATH, and `packages: read` for
-  private images on ghcr.io.
+  Verifies an image before it runs, by the same rules as a cluster. Needs `quorate` on PATH, a checkout with
+  `contents: read` for the policy, and `packages: read` for private images on ghcr.io.
 
 inputs:
   image:
@@ -9,9 +9,9 @@ inputs:
     required: true
   policy:
     description: >-
-      The policy file. It must come from the default branch, so check out that branch in this job. The policy of a git tag
-      lacks later withdrawals, and the author of a pull request can change it
-    default: quorate.toml
+      A policy file on the disk, such as a generated one. It must not come from a git tag or a pull request. If empty, the
+      action fetches `quorate.toml`, or the path in QUORATE_POLICY, from the default branch
+    default: ""
   policy-digest:
     description: The SHA-256 digest that the policy must have. With `any`, only the job's QUORATE_POLICY_DIGEST applies
     default: any
@@ -61,29 +61,12 @@ runs:
     - name: Check the version of quorate
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
-    - name: Check where the policy comes from
-      shell: bash
-      env:
-        POLICY: ${{ inputs.policy }}
-        RUN_COMMIT: ${{ (startsWith(github.ref, 'refs/tags/') || startsWith(github.ref, 'refs/pull/')) && github.sha || '' }}
-        PULL_REQUEST_COMMIT: ${{ github.event.pull_request.head.sha }}
-        DEFAULT_BRANCH: ${{ github.event.repository.default_branch }}
-      run: |
-        # In a job container, the checkout can belong to another user.
-        git_at_policy() { git -c "safe.directory=$GITHUB_WORKSPACE" -C "$(dirname -- "$POLICY")" "$@" 2>/dev/null; }
-        if [ -n "${QUORATE_POLICY_REF-}" ] || ! git_at_policy ls-files --error-unmatch -- "${POLICY##*/}" >/dev/null; then exit 0; fi
-        head="$(git_at_policy rev-parse HEAD)" || exit 0
-        if [[ $head != "$RUN_COMMIT" && $head != "$PULL_REQUEST_COMMIT" ]]; then exit 0; fi
-        # The default branch is often still at the commit of a new git tag.
-        if [ "$(git_at_policy rev-parse "refs/remotes/origin/$DEFAULT_BRANCH")" = "$head" ]; then exit 0; fi
-        if grep -qsF "$head"$'\t\t'"branch '$DEFAULT_BRANCH' of " "$(git_at_policy rev-parse --absolute-git-dir)/FETCH_HEAD"; then exit 0; fi
-        echo '::warning title=quorate::The policy comes from the git tag or pull request of this job, so it can approve a withdrawn' \
-          'release. Check out the default branch before this action'
     - id: verify
       name: Verify the image
       shell: bash
       env:
         GITHUB_TOKEN: ${{ github.token }}
+        JOB_TOKEN: ${{ github.token }}
         IMAGE: ${{ inputs.image }}
         POLICY: ${{ inputs.policy }}
         POLICY_DIGEST: ${{ inputs.policy-digest }}
@@ -94,14 +77,13 @@ runs:
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
         VERIFY_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: |
-        if [[ $POLICY == quorate.toml && ${QUORATE_POLICY:-$POLICY} != "$POLICY" && ! $QUORATE_POLICY -ef $POLICY ]]; then
-          echo '::warning title=quorate::This action reads quorate.toml, and not the file in QUORATE_POLICY. Set its input `policy`'
-        fi
+        . "$GITHUB_ACTION_PATH/../setup/git-login.sh"
+        if [ -z "$POLICY${QUORATE_POLICY_REF-}" ]; then export QUORATE_FETCH_POLICY=true; fi
         if [ "$POLICY_DIGEST" = any ]; then POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
         if [ "$QUORUM" = any ]; then QUORUM="${QUORATE_QUORUM-any}"; fi
         if [ "$COMMIT" = any ]; then COMMIT="${QUORATE_EXPECT_COMMIT-any}"; fi
         quorate verify \
-          "--policy=$POLICY" \
+          ${POLICY:+"--policy=$POLICY"} \
           "--policy-digest=$POLICY_DIGEST" \
           "--quorum=$QUORUM" \
           "--expect-commit=$COMMIT" \

@@ -20,7 +20,7 @@ macro_rules! text_of {
 }
 
 /// The files that jobs on GitHub need: the path in a project, and the text.
-const GITHUB_FILES: [(&str, &str); 22] = [
+const GITHUB_FILES: [(&str, &str); 23] = [
     (".github/workflows/quorate-images.yml", text_of!(".github/workflows/images.yml")),
     (".github/workflows/quorate-release.yml", text_of!(".github/workflows/release.yml")),
     (".github/quorate/assemble/action.yml", text_of!(".github/actions/assemble/action.yml")),
@@ -41,6 +41,7 @@ const GITHUB_FILES: [(&str, &str); 22] = [
     (".github/quorate/promote/action.yml", text_of!(".github/actions/promote/action.yml")),
     (".github/quorate/push-images/action.yml", text_of!(".github/actions/push-images/action.yml")),
     (".github/quorate/setup/action.yml", text_of!(".github/actions/setup/action.yml")),
+    (".github/quorate/setup/git-login.sh", text_of!(".github/actions/setup/git-login.sh")),
     (".github/quorate/setup/setup.sh", text_of!(".github/actions/setup/setup.sh")),
     (".github/quorate/setup/version.sh", text_of!(".github/actions/setup/version.sh")),
     (".github/quorate/take-build/action.yml", text_of!(".github/actions/take-build/action.yml")),
@@ -50,7 +51,7 @@ const GITHUB_FILES: [(&str, &str); 22] = [
 /// The same for GitLab.
 const GITLAB_FILES: [(&str, &str); 1] = [(".gitlab/quorate.yml", text_of!("templates/quorate/template.yml"))];
 /// The same for Forgejo and Gitea.
-const FORGEJO_FILES: [(&str, &str); 10] = [
+const FORGEJO_FILES: [(&str, &str); 11] = [
     (".forgejo/quorate/build/action.yml", text_of!(".forgejo/actions/build/action.yml")),
     (".forgejo/quorate/build/build.sh", text_of!(".github/actions/build/build.sh")),
     (".forgejo/quorate/build/sums.sh", text_of!(".github/actions/build/sums.sh")),
@@ -59,6 +60,7 @@ const FORGEJO_FILES: [(&str, &str); 10] = [
     (".forgejo/quorate/late-votes/late-votes.sh", text_of!(".github/actions/late-votes/late-votes.sh")),
     (".forgejo/quorate/page/action.yml", text_of!(".github/actions/page/action.yml")),
     (".forgejo/quorate/page/attach.sh", text_of!(".github/actions/page/attach.sh")),
+    (".forgejo/quorate/setup/git-login.sh", text_of!(".github/actions/setup/git-login.sh")),
     (".forgejo/quorate/setup/version.sh", text_of!(".github/actions/setup/version.sh")),
     (".forgejo/quorate/take-build/take.sh", text_of!(".github/actions/take-build/take.sh")),
 ];

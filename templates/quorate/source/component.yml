@@ -50,7 +50,7 @@ spec:
       description: The repository of the image
       default: $CI_REGISTRY_IMAGE
     systems:
-      description: The Nix systems to build for. Each needs a runner with the tag `nix-<system>`
+      description: The Nix systems to build for. Each needs a runner with the tag `nix-<system>`, which only builds
       type: array
       default: [x86_64-linux, aarch64-linux]
     policy:
@@ -58,7 +58,8 @@ spec:
       default: quorate.toml
     policy-ref:
       description: >-
-        Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`
+        Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`. During a
+        wait, only a branch is read again
       default: ""
     policy-digest:
       description: Accept only the policy with this SHA-256 digest. With `any`, only the variable QUORATE_POLICY_DIGEST applies
@@ -163,7 +164,7 @@ quorate:build:
 quorate:image:
   stage: $[[ inputs.build-stage ]]
   image: $[[ inputs.job-image ]]
-  tags: [nix-$QUORATE_JOB_SYSTEM]
+  # This job signs, so it has no tag of a runner that builds.
   # With its job token, a build can upload any artifact, and write any cache. Their files would replace those of this
   # checkout, and a dotenv report would set variables of this job. So the job downloads the images itself.
   needs: [{ job: "quorate:build", artifacts: false }]
@@ -191,8 +192,8 @@ quorate:image:
     QUORATE_JOB_PREFIX: { value: "$[[ inputs.commit-prefix ]]", expand: false }
     QUORATE_JOB_BUILDER: { value: "$[[ inputs.builder ]]", expand: false }
     QUORATE_JOB_KEY: { value: "$[[ inputs.key ]]", expand: false }
-    # The policy of the commit only prepares the vote, for example by choosing its log. It approves nothing.
     QUORATE_JOB_POLICY: { value: "$[[ inputs.policy ]]", expand: false }
+    QUORATE_JOB_POLICY_REF: { value: "$[[ inputs.policy-ref ]]", expand: false }
   # A failed image fails the job, after the other images are pushed.
   script:
     # This job passes the program that it compiles to the later jobs. It takes none from the commit or from the build.
@@ -201,6 +202,8 @@ quorate:image:
       # include templates/quorate/source/install.sh
     - &registry |
       # include templates/quorate/source/registry.sh
+    - &policy |
+      # include templates/quorate/source/policy.sh
     - |
       # include templates/quorate/source/download-images.sh
     - |
@@ -233,8 +236,9 @@ quorate:assemble:
   script:
     - *install
     - *registry
-    - &policy |
-      # include templates/quorate/source/policy.sh
+    - *policy
+    - &check-out |
+      # include templates/quorate/source/check-out.sh
     - |
       # include templates/quorate/source/assemble.sh
   artifacts:
@@ -281,12 +285,7 @@ quorate:promote:
     - *install
     - *registry
     - *policy
-    - |
-      # If the project has overridden `needs`, this job waits itself. The release may be withdrawn meanwhile.
-      if [ ! -f quorate-wait ] && [ -z "${QUORATE_JOB_MANUAL-}" ] && [ -n "$QUORATE_JOB_WAIT" ]; then
-        # include templates/quorate/source/wait.sh
-        check_out_policy
-      fi
+    - *check-out
     - |
       # include templates/quorate/source/promote.sh
   artifacts:
@@ -320,6 +319,7 @@ quorate:wait:
     - *install
     - *registry
     - *policy
+    - *check-out
     - |
       # include templates/quorate/source/wait.sh
   after_script: []

@@ -1,20 +1,21 @@
 # shellcheck shell=bash
-# A release is never judged by its own policy: all files are those of the default branch.
+# include .github/actions/setup/git-login.sh setting
+# A release is never judged by its own policy. Each command fetches the branch of the policy, and follows it during a wait.
 policy_ref="${QUORATE_JOB_POLICY_REF:-$CI_DEFAULT_BRANCH}"
 case "$policy_ref" in refs/*) ;; *) policy_ref="refs/heads/$policy_ref" ;; esac
-check_out_policy() {
-  # Only `origin` follows the `clone_url` of the runner, but the job image may lack its login.
-  remote=origin
-  if ! GIT_TERMINAL_PROMPT=0 git fetch --quiet --depth=1 "$remote" "$policy_ref"; then
-    remote="$CI_REPOSITORY_URL"
-    git fetch --quiet --depth=1 "$remote" "$policy_ref"
-  fi
-  git checkout --quiet --force --detach FETCH_HEAD
-  if [ ! -e "$QUORATE_JOB_POLICY" ]; then
-    echo "error: $policy_ref does not have the policy $QUORATE_JOB_POLICY" >&2
-    echo "hint: merge it there, or name its branch in the input \`policy-ref\`" >&2
-    exit 2
-  fi
+fetch_policy_commit() {
+  GIT_TERMINAL_PROMPT=0 git fetch --quiet --depth=1 --no-tags --no-write-fetch-head "$remote" "+$policy_ref:refs/quorate/policy"
 }
-check_out_policy
+# Only `origin` follows the `clone_url` of the runner, but the job image may lack its login.
+remote=origin
+if ! fetch_policy_commit; then
+  remote=gitlab
+  add_git_setting "remote.$remote.url" "$CI_REPOSITORY_URL"
+  fetch_policy_commit
+fi
+case "$policy_ref" in
+  refs/heads/*) QUORATE_FETCH_POLICY=true QUORATE_POLICY_REF="$remote/${policy_ref#refs/heads/}" ;;
+  *) QUORATE_FETCH_POLICY=false QUORATE_POLICY_REF="$(git rev-parse 'refs/quorate/policy^{commit}')" ;;
+esac
+export QUORATE_FETCH_POLICY QUORATE_POLICY_REF
 if [ "${QUORATE_JOB_POLICY_DIGEST-}" = any ]; then QUORATE_JOB_POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi

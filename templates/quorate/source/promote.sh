@@ -1,6 +1,8 @@
 # shellcheck shell=bash disable=SC2153,SC2154 # the job and policy.sh set the variables
 mkdir -p quorate-pages
-failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait=''
+failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA"
+# If the project has overridden `needs`, this job waits for the votes itself.
+wait="$QUORATE_JOB_WAIT"
 if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
 # The commit may have further versions. `late_votes` needs the git tag too.
 if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
@@ -48,14 +50,15 @@ for index in quorate-indexes/*; do
   repository="$QUORATE_JOB_REPOSITORY" has_index=yes
   if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
   image="$repository$source_tag@$(cat "$index")"
+  promote_release "$image" "$commit" "$QUORATE_JOB_TAGS" && continue
+  status=$?
   if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] && check_pending is-pending "$image"; then
     # A later job that only takes the artifacts of this job gets no digest.
     : >"$index"
     if [ -f quorate-index ]; then : >quorate-index; fi
     continue
   fi
-  promote_release "$image" "$commit" "$QUORATE_JOB_TAGS" && continue
-  failed=$?
+  failed=$status
   check_pending explain-pending "$image" 2>/dev/null || :
 done
 if [ -n "${QUORATE_JOB_MANUAL-}" ]; then

@@ -452,7 +452,6 @@ fn a_project_without_a_flake_names_its_build_command() {
         .fails_with("one line");
 }
 
-/// A child pipeline does not read `.gitlab-ci.yml`, so each file needs the line.
 #[test]
 fn no_job_that_signs_on_gitlab_has_the_tag_of_a_build_runner() {
     let checkout = Checkout::with_origin("https://gitlab.com/acme/app");
@@ -466,9 +465,13 @@ fn no_job_that_signs_on_gitlab_has_the_tag_of_a_build_runner() {
         assert!(!advice.contains("tags: []"), "{advice}");
 
         let jobs = checkout.read(file);
-        assert!(jobs.contains("\nquorate:image:\n  tags: [] #"), "{jobs}");
-        assert_eq!(jobs.matches("  tags:").count(), 1, "the build keeps its runners: {jobs}");
+        assert!(!jobs.contains("  tags:"), "the jobs keep the runners of the component: {jobs}");
     }
+
+    let component = checkout.read(".gitlab/quorate.yml");
+    let (_, jobs) = component.split_once("\n---\n").unwrap();
+    let (build, later_jobs) = jobs.split_once("\nquorate:image:\n").unwrap();
+    assert!(build.contains("\n  tags: [nix-") && !later_jobs.contains("\n  tags:"), "{jobs}");
 }
 
 /// A workflow as it is common for projects with a Dockerfile.

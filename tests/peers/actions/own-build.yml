@@ -28,7 +28,6 @@ jobs:
       - uses: ./.github/actions/attest
         with:
           image: ${{ vars.REGISTRY }}/acme/app@${{ steps.build.outputs.digest }}
-          builder: github
           target: app
           system: ${{ matrix.system }}
           build-metadata: ${{ steps.build.outputs.metadata }}

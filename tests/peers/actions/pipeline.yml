@@ -17,6 +17,7 @@ jobs:
       registry: ${{ vars.REGISTRY }}
       namespace: acme
       tags: ${{ vars.CANDIDATE }}
+      runs-on: ${{ vars.SIGNER }}
       systems: >-
         [{"system": "x86_64-linux", "runs-on": "ubuntu-latest"},
         {"system": "aarch64-linux", "runs-on": "ubuntu-latest"}]
@@ -56,6 +57,7 @@ jobs:
       trusted-root: trusted_root.json
       quorate: ${{ needs.images.outputs.quorate }}
       wait: 1s
+      policy-ref: ${{ vars.POLICY_REF }}
       runs-on: ubuntu-latest
       page: ${{ vars.PAGE }}
       page-url: ${{ vars.PAGE_URL }}

@@ -21,6 +21,11 @@ jobs:
       QUORATE_TRUSTED_ROOT: trusted_root.json
       QUORATE_SIGNING_CONFIG: signing_config.json
     steps:
+      - if: vars.WHERE == 'build' && vars.DOWNLOADS != 'no'
+        uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with:
+          name: build
+          path: ${{ runner.temp }}/quorate-artifacts/build
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
       - uses: ./.forgejo/actions/image
         with:

@@ -639,7 +639,8 @@ fn run_recipe(just: &Path, folder: &Path, words: &[&str]) -> (bool, Vec<String>)
 }
 
 fn verify_call(policy: &str, tag: &str) -> String {
-    format!("quorate [verify] [--policy] [{policy}] [ghcr.io/acme/app:{tag}]")
+    let path = if policy == "quorate.toml" { String::new() } else { format!(" [--policy] [{policy}]") };
+    format!("quorate [verify] [--fetch-policy]{path} [ghcr.io/acme/app:{tag}]")
 }
 
 fn check_recipes(program: &Path, just: &Path) {
@@ -692,9 +693,12 @@ fn check_recipes(program: &Path, just: &Path) {
         ),
         (
             vec!["image-promote", "app", "1.4.2"],
-            vec![head.clone(), format!("quorate [promote] [{candidate}] [--tag] [1.4.2]")],
+            vec![head.clone(), format!("quorate [promote] [--fetch-policy] [{candidate}] [--tag] [1.4.2]")],
         ),
-        (vec!["image-promote", "app", ""], vec![head.clone(), format!("quorate [promote] [{candidate}]")]),
+        (
+            vec!["image-promote", "app", ""],
+            vec![head.clone(), format!("quorate [promote] [--fetch-policy] [{candidate}]")],
+        ),
         (vec!["image-verify", "app"], vec![verify_call("quorate.toml", "latest")]),
     ] {
         assert_eq!(run_recipe(just, folder.path(), &words), (true, calls), "{words:?}");
@@ -712,7 +716,10 @@ fn check_recipes(program: &Path, just: &Path) {
     let calls = run_recipe(just, folder.path(), &["image-verify", "app"]).1;
     assert_eq!(calls, [verify_call("ci/our policy's.toml", "latest")]);
     let calls = run_recipe(just, folder.path(), &["image-promote", "app", "", "pr-7"]).1;
-    assert_eq!(calls, ["quorate [promote] [--policy] [ci/our policy's.toml] [ghcr.io/acme/app:pr-7]"]);
+    assert_eq!(
+        calls,
+        ["quorate [promote] [--fetch-policy] [--policy] [ci/our policy's.toml] [ghcr.io/acme/app:pr-7]"]
+    );
 
     // The login of each mode.
     for (mode, words) in [
@@ -749,17 +756,27 @@ fn promote_in_old_checkout([program, just]: [&Path; 2]) {
         ProgramOutput::from_command(&mut shell)
     };
     let promote = format!("'{}' image-promote app latest git-20", just.display());
+    let verify = format!("'{}' image-verify app git-20", just.display());
 
     run_git(env.folder(), &["init", "--quiet", "--initial-branch=main"]);
     run_git(env.folder(), &["add", "quorate.toml", "*.pub"]);
     run_git(env.folder(), &["commit", "--quiet", "--message", "Release"]);
     run(&format!("quorate policy withdraw {} >>quorate.toml", env.reference("git-20"))).exits(0);
     run_git(env.folder(), &["commit", "--quiet", "--all", "--message", "Withdraw"]);
+    let forge = tempfile::tempdir().unwrap();
+    run_git(forge.path(), &["init", "--quiet", "--bare", "--initial-branch=main"]);
+    run_git(env.folder(), &["remote", "add", "origin", forge.path().to_str().unwrap()]);
+    run_git(env.folder(), &["push", "--quiet", "origin", "main"]);
     run_git(env.folder(), &["checkout", "--quiet", "HEAD~"]);
-    run(&promote).exits(2).notes("(withdrawn)");
+    for recipe in [&promote, &verify] {
+        let refusal = run(recipe).exits(1).stdout;
+        assert!(refusal.contains("withdrawn"), "{refusal}");
+    }
     assert_eq!(env.tag_digest("latest"), None);
 
     run_git(env.folder(), &["branch", "--force", "main", "HEAD"]);
+    run_git(env.folder(), &["push", "--quiet", "--force", "origin", "main"]);
+    run(&verify).exits(0);
     run(&promote).exits(0);
     assert_eq!(env.tag_digest("latest"), Some(release.digest));
 }

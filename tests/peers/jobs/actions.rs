@@ -43,8 +43,6 @@ const PRINT_OUTPUTS_STEP: &str = r#"    steps:
           NEEDS: ${{ toJSON(needs) }}
         run: cat >>"$OUTPUTS" <<<"$NEEDS"
 "#;
-/// What the Forgejo action `image` prints if it must download the build itself.
-pub(super) const LATE_DOWNLOAD_WARNING: &str = "This job downloads the build after its checkout";
 /// The third-party actions, each with the folder of its stand-in.
 const STUBS: [(&str, &str); 5] = [
     ("actions/checkout@", "checkout"),
@@ -58,10 +56,11 @@ const STUBS: [(&str, &str); 5] = [
 type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let runs: [(&str, Test); 15] = [
+    let runs: [(&str, Test); 16] = [
         ("a_project_keeps_its_build", keep_own_build),
         ("a_release_is_not_judged_by_its_own_policy", use_default_branch_policy),
         ("a_build_on_forgejo_sees_no_secret", separate_build_and_signing),
+        ("no_image_is_signed_on_a_self_hosted_build_runner", refuse_build_runner),
         ("a_platform_accepts_only_its_own_build", refuse_build_of_other_platform),
         ("a_release_goes_through_the_workflows", run_release),
         ("a_release_gets_a_page_and_a_record", publish_page_and_record),
@@ -220,9 +219,8 @@ impl<'a> Checkout<'a> {
         for workflow in workflows {
             let file = self.path("repository/.github/workflows").join(workflow);
             let text = fs::read_to_string(&file).unwrap().replace("      queue: max\n", "");
-            let begins = "    steps:\n      - id: setup\n";
-            let text =
-                text.replace(begins, &format!("    steps:\n      - uses: {pinned}\n      - id: setup\n"));
+            let setup = "      - id: setup\n        if: inputs.quorate == ''\n";
+            let text = text.replace(setup, &format!("      - uses: {pinned}\n{setup}"));
             // If a job has a matrix, GitHub uses the last non-empty value of an output, and act uses the first value.
             let text = text.replace("needs.build.outputs", "steps.sums.outputs");
             let folder = if workflow.starts_with("quorate-") { "quorate" } else { "actions" };
@@ -373,6 +371,7 @@ impl<'a> Checkout<'a> {
             ("QUORATE_BINARY", binary.display().to_string()),
             ("ARTIFACTS", self.path("artifacts").display().to_string()),
             ("ORIGIN", self.path("repository").display().to_string()),
+            ("FORGE", self.path("forge.git").display().to_string()),
             ("SEEN", self.path("seen").display().to_string()),
             ("OUTPUTS", self.path("outputs").display().to_string()),
             ("STEP_OUTPUTS", steps.path().display().to_string()),
@@ -403,7 +402,7 @@ impl<'a> Checkout<'a> {
     }
 }
 
-fn copy_folder(from: &Path, to: &Path) {
+pub(super) fn copy_folder(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for path in list_folder(from) {
         let copy = to.join(path.file_name().unwrap());
@@ -704,6 +703,27 @@ fn refuse_build_of_other_platform(act: &Path) {
     assert_eq!(checkout.env.tag_digest("candidate-arm64"), None);
 }
 
+fn refuse_build_runner(act: &Path) {
+    let mut checkout = Checkout::start(act);
+    checkout.variables.extend([("CANDIDATE", "candidate".into()), ("REBUILT", "yes".into())]);
+    checkout.environment.push(("RUNNER_ENVIRONMENT", "self-hosted".into()));
+    checkout.run("pipeline.yml").exits(1).logs("Give images.yml the input `runs-on`");
+    assert!(checkout.env.bed.registry.writes().is_empty());
+    assert_eq!(checkout.env.bed.log.size(), 0, "nothing is signed");
+
+    // A runner that only signs, the build's label for runners that are new for each job, and GitHub's runners.
+    for (kind, signer) in
+        [("self-hosted", "quorate"), ("self-hosted", "ubuntu-latest"), ("github-hosted", "")]
+    {
+        checkout.environment.push(("RUNNER_ENVIRONMENT", kind.into()));
+        checkout.variables.push(("SIGNER", signer.into()));
+        fs::remove_dir_all(checkout.path("artifacts")).unwrap();
+        fs::create_dir(checkout.path("artifacts")).unwrap();
+        checkout.run("pipeline.yml").exits(0);
+        assert!(checkout.env.tag_digest("latest").is_some());
+    }
+}
+
 /// If the secret with the key is missing, the job fails. It does not fall back to another identity.
 fn refuse_without_key(act: &Path) {
     let mut checkout = Checkout::start(act);
@@ -838,7 +858,7 @@ fn separate_build_and_signing(act: &Path) {
     let build =
         "{ env; tr '\\0' '\\n' </proc/$PPID/environ; } >\"$SEEN/env\"; cp builds/x86_64-linux \"$RESULT\"";
     checkout.variables.extend([("BUILD", build.into()), ("WHERE", "build".into())]);
-    let ran = checkout.run("separate.yml").exits(0).logs(LATE_DOWNLOAD_WARNING);
+    let ran = checkout.run("separate.yml").exits(0);
     assert!(checkout.env.tag_digest("main-amd64").is_some(), "{}", ran.log);
     assert_eq!(checkout.env.bed.log.size(), 1, "{}", ran.log);
     let seen = fs::read_to_string(checkout.path("seen/env")).unwrap();
@@ -846,6 +866,13 @@ fn separate_build_and_signing(act: &Path) {
     for secret in ["PRIVATE KEY", "LOGIN=", JOB_TOKEN, "ACTIONS_RUNTIME_TOKEN="] {
         assert!(!seen.contains(secret), "{secret}: {seen}");
     }
+
+    // The action does not download the build after the checkout.
+    fs::remove_dir_all(checkout.path("artifacts/build")).unwrap();
+    checkout.variables.push(("DOWNLOADS", "no".into()));
+    checkout.run("separate.yml").exits(1).logs("This job has not downloaded the build");
+    assert_eq!(checkout.env.bed.log.size(), 1);
+    checkout.variables.pop();
 
     // In another run, the build ignores its system.
     fs::remove_dir_all(checkout.path("artifacts/build")).unwrap();

@@ -12,17 +12,16 @@ use serde_json::{Value, json};
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
 
-const OWN_POLICY_WARNING: &str = "The policy comes from the git tag or pull request of this job";
-const OTHER_FILE_WARNING: &str = "not the file in QUORATE_POLICY";
-
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let trial = |name: &str, test: fn(&Path)| {
         peers.trial(&format!("current_policy::{name}"), [Peer::Act], move |[act]| test(act))
     };
     vec![
-        trial("verify_warns_about_the_policy_of_the_release", warn_about_own_policy),
+        trial("the_actions_read_the_default_branch", read_default_branch),
         trial("a_default_input_keeps_the_variable_of_the_job", keep_variables),
-        trial("an_ignored_policy_variable_gets_a_warning", warn_about_other_file),
+        trial("an_input_or_a_variable_names_another_policy", name_other_policy),
+        trial("the_printed_steps_of_the_last_release_still_work", run_released_steps),
+        trial("the_workflow_takes_the_policy_of_a_branch_or_git_tag", read_policy_ref),
         trial("a_withdrawal_during_the_wait_stops_the_release", withdraw_during_wait),
     ]
 }
@@ -60,29 +59,46 @@ fn run_job(checkout: &Checkout, event: &[&str], git_ref: Option<&str>, steps: &[
     checkout.run_for(event, checkout.path("deploy.yml").to_str().unwrap())
 }
 
-fn warn_about_own_policy(act: &Path) {
+/// One step for each action that approves an image.
+fn list_steps(checkout: &Checkout, inputs: &Value, variables: &Value) -> [Value; 3] {
+    ["verify", "promote", "page"].map(|action| action_step(checkout, action, inputs, variables))
+}
+
+/// Commits a withdrawal of the approved image as `file`, on the current branch.
+fn commit_withdrawal(checkout: &Checkout, file: &str) {
+    let env = &checkout.env;
+    let lines = env.quorate(&["policy", "withdraw", &env.reference("git-1")]).exits(0).stdout;
+    env.write(
+        &format!("repository/{file}"),
+        env.read_policy().replacen("[[builder]]", &(lines + "[[builder]]"), 1),
+    );
+    checkout.git(&["add", file]);
+    checkout.git(&["commit", "-q", "-m", "withdraw"]);
+}
+
+fn read_default_branch(act: &Path) {
     let checkout = start_with_release(act);
-    let warns = |event: &[&str], git_ref: Option<&str>, inputs: Value| {
-        let step = action_step(&checkout, "verify", &inputs, &json!({}));
-        run_job(&checkout, event, git_ref, &[step]).exits(0).log.contains(OWN_POLICY_WARNING)
+    let steps = list_steps(&checkout, &json!({}), &json!({}));
+    let run_at = |git_ref: &str, steps: &[Value]| {
+        checkout.git(&["checkout", "-q", git_ref]);
+        run_job(&checkout, &["push"], None, steps)
     };
-    assert!(!warns(&["push"], None, json!({})));
 
-    // The default branch is at the commit of the git tag.
     checkout.git(&["tag", "v1.4.2"]);
-    assert!(warns(&["push"], None, json!({})));
-    assert!(!warns(&["push"], Some("main"), json!({})));
-    assert!(!warns(&["push"], None, json!({ "policy": checkout.path("quorate.toml") })));
+    checkout.git(&["commit", "-q", "--allow-empty", "-m", "later work"]);
+    checkout.git(&["checkout", "-q", "-b", "backport", "v1.4.2"]);
+    checkout.git(&["rm", "-q", "quorate.toml"]);
+    checkout.git(&["commit", "-q", "-m", "a branch without a policy"]);
+    checkout.git(&["tag", "v1.3.9"]);
+    for git_ref in ["main", "v1.4.2", "v1.3.9"] {
+        run_at(git_ref, &steps).exits(0).logs("of `origin/main`, commit");
+    }
 
-    checkout.git(&["checkout", "-q", "-b", "change"]);
-    checkout.git(&["commit", "-q", "--allow-empty", "-m", "a change"]);
-    let head = json!({ "ref": "change", "sha": checkout.git(&["rev-parse", "HEAD"]) });
-    let pull_request = json!({ "number": 7, "pull_request": { "head": head, "base": { "ref": "main" } } });
-    checkout.env.write("event.json", pull_request.to_string());
-    let file = format!("--eventpath={}", checkout.path("event.json").display());
-    assert!(warns(&["pull_request", &file], None, json!({})));
-    assert!(warns(&["pull_request_target", &file], Some("change"), json!({})));
-    assert!(!warns(&["pull_request", &file], Some("main"), json!({})));
+    checkout.git(&["checkout", "-q", "main"]);
+    commit_withdrawal(&checkout, "quorate.toml");
+    for step in steps {
+        run_at("v1.4.2", &[step]).exits(1).logs("withdrawn");
+    }
 }
 
 fn keep_variables(act: &Path) {
@@ -131,28 +147,67 @@ fn keep_variables(act: &Path) {
     }
 }
 
-fn warn_about_other_file(act: &Path) {
+fn name_other_policy(act: &Path) {
     let checkout = start_with_release(act);
-    let step = |action: &str, inputs: Value, file: &str| {
-        action_step(&checkout, action, &inputs, &json!({ "QUORATE_POLICY": file }))
-    };
+    let earlier = checkout.git(&["rev-parse", "HEAD"]);
+    commit_withdrawal(&checkout, "quorate.toml");
+    checkout.env.write("repository/other.toml", checkout.env.read_policy());
+    checkout.git(&["add", "other.toml"]);
+    checkout.git(&["commit", "-q", "-m", "another policy"]);
 
-    for action in ["verify", "promote", "page"] {
-        let ignored = [step(action, json!({}), "absent.toml")];
-        run_job(&checkout, &["push"], None, &ignored).exits(0).logs(OTHER_FILE_WARNING);
+    let file = json!({ "policy": checkout.path("quorate.toml") });
+    let steps = [
+        list_steps(&checkout, &file, &json!({ "QUORATE_POLICY": "absent.toml" })),
+        list_steps(&checkout, &json!({}), &json!({ "QUORATE_POLICY_REF": earlier })),
+        list_steps(&checkout, &json!({}), &json!({ "QUORATE_POLICY": "other.toml" })),
+    ];
+    run_job(&checkout, &["push"], None, &steps.concat()).exits(0).logs("`other.toml` of `origin/main`");
+}
 
-        let named = json!({ "policy": checkout.path("quorate.toml") });
-        let intended = [step(action, json!({}), "./quorate.toml"), step(action, named, "absent.toml")];
-        let log = run_job(&checkout, &["push"], None, &intended).exits(0).log;
-        assert!(!log.contains(OTHER_FILE_WARNING), "{log}");
+/// That manual checked out the default branch, and waited for votes in a dry run.
+fn run_released_steps(act: &Path) {
+    let checkout = start_with_release(act);
+    checkout.git(&["tag", "v1.4.2"]);
+    checkout.git(&["commit", "-q", "--allow-empty", "-m", "later work"]);
+    checkout.git(&["checkout", "-q", "v1.4.2"]);
+
+    let none = json!({});
+    let named = json!({ "policy": "quorate.toml" });
+    let steps = [
+        action_step(&checkout, "promote", &json!({ "wait": "1s" }), &none),
+        action_step(&checkout, "promote", &json!({ "dry-run": "false" }), &none),
+        action_step(&checkout, "verify", &none, &none),
+    ];
+    let steps = [steps, list_steps(&checkout, &named, &none)].concat();
+    run_job(&checkout, &["push"], Some("main"), &steps).exits(0);
+    assert_eq!(checkout.env.tag_digest("latest"), checkout.env.tag_digest("git-1"));
+}
+
+/// The default branch requires two builders, and only one votes.
+fn read_policy_ref(act: &Path) {
+    for (policy_ref, source) in
+        [("lenient", "of `origin/lenient`, commit"), ("refs/tags/policy", "of commit")]
+    {
+        let mut checkout = Checkout::new(act, RegistryOptions::default());
+        checkout.git(&["checkout", "-q", "-b", "lenient"]);
+        checkout.env.write("repository/quorate.toml", checkout.env.policy_text(1));
+        checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
+        checkout.git(&["tag", "policy"]);
+        checkout.git(&["checkout", "-q", "main"]);
+        checkout.variables.extend([("CANDIDATE", "candidate".into()), ("POLICY_REF", policy_ref.into())]);
+
+        // The deployment at the end has the policy of the default branch.
+        let ran = checkout.run("pipeline.yml").exits(1).logs(&format!("`quorate.toml` {source}"));
+        assert!(checkout.env.tag_digest("latest").is_some(), "{}", ran.log);
     }
 }
 
-/// Writes a `quorate` that withdraws the image in the git checkout `folder` when a job begins to wait. Returns its folder.
+/// Writes a `quorate` that withdraws the image in the git checkout `folder` when a job begins its last wait, after
+/// its last checkout. Returns its folder.
 pub(super) fn install_withdrawal_during_wait(checkout: &Checkout, folder: &Path) -> PathBuf {
     let script = format!(
         r#"#!/bin/sh
-if [ -z "${{*##*--wait*}}" ] && ! grep -q withdrawn '{folder}/quorate.toml'; then
+if [ -z "${{*##*--wait*}}" ] && [ -n "${{*##*--dry-run*}}" ] && ! grep -q withdrawn '{folder}/quorate.toml'; then
     for image; do :; done
     '{program}' policy withdraw "$image" --reason=fault >>'{folder}/quorate.toml'
     git -C '{folder}' -c user.name=a -c user.email=a@example.org commit -q -a -m withdraw

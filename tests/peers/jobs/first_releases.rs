@@ -491,7 +491,11 @@ fn release_on_gitlab([node, modules, buildkit, _]: [&Path; 4]) {
         let log = gitlab.create_pipeline(checkout).run(jobs).assert_passed();
         assert!(!log.lines().any(|line| line.starts_with("unit") && line.contains("no artifacts")), "{log}");
         assert_eq!(log.matches("cargo in ").count(), 1, "{log}");
-        assert!(!log.contains("note: using the policy"), "each command gets the input `policy`: {log}");
+        let mut notes = log.lines().filter(|line| line.contains("note: using the policy"));
+        assert!(
+            notes.all(|note| note.contains("of `origin/main`")),
+            "each command fetches the policy: {log}"
+        );
         log
     });
 

@@ -335,21 +335,24 @@ fn download_with_other_tools(checkout: &Checkout, gitlab: &mut GitLab) {
     pipeline.run(&[IMAGE]).assert_job_failed(IMAGE, 3, "cannot download the images");
 }
 
-/// The project has overridden `needs`, so `quorate:promote` waits itself.
 fn decide_after_wait(checkout: &Checkout, gitlab: &mut GitLab) {
     let programs = install_withdrawal_during_wait(checkout, &checkout.path("repository"));
     let first_step = format!("export PATH='{}':$PATH", programs.display());
-    let jobs = json!({
+    let usual = json!({ PROMOTE: { "before_script": [first_step] } });
+    // The project has overridden `needs`, so `quorate:promote` waits for the votes itself.
+    let without_wait_job = json!({
         PROMOTE: { "needs": [ASSEMBLE], "before_script": [first_step] },
         "quorate:wait": { "rules": [{ "when": "never" }] },
     });
-    let pipeline = gitlab.create_pipeline(checkout);
-    pipeline.include_with(&inputs_with(&json!({})), &jobs).run(&[]).assert_job_failed(
-        PROMOTE,
-        1,
-        "withdrawn",
-    );
-    assert_eq!(checkout.tag_digest("latest"), None);
+    let pipelines = [usual, without_wait_job].map(|jobs| {
+        let pipeline = gitlab.create_pipeline(checkout);
+        let result = pipeline.include_with(&inputs_with(&json!({})), &jobs).run(&[]);
+        result.assert_job_failed(PROMOTE, 1, "withdrawn");
+        assert_eq!(checkout.tag_digest("latest"), None);
+        checkout.git(&["reset", "-q", "--hard", "HEAD~"]);
+        pipeline
+    });
+    let [pipeline, _] = pipelines;
 
     // The default of the input `policy-digest` keeps the variable.
     let pinned = json!({ "variables": { "QUORATE_POLICY_DIGEST": format!("sha256:{}", "0".repeat(64)) } });
@@ -364,6 +367,9 @@ fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
     let pipeline = gitlab.create_pipeline(checkout);
     let strict = inputs_with(&json!({ "policy-ref": "strict" }));
     pipeline.include(&strict).run(&[]).assert_job_failed(PROMOTE, 1, "1 (2 needed)");
+    checkout.git(&["tag", "--message=policy", "policy", "strict"]);
+    let tagged = inputs_with(&json!({ "policy-ref": "refs/tags/policy" }));
+    pipeline.include(&tagged).run(&[]).assert_job_failed(PROMOTE, 1, "1 (2 needed)");
     for (job, input, value, message) in [
         (PROMOTE, "policy-digest", format!("sha256:{}", "0".repeat(64)), "not the pinned"),
         (PROMOTE, "policy-digest", String::new(), "--policy-digest"),
@@ -371,7 +377,7 @@ fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
         (PROMOTE, "tags", "--allow-rollback".to_owned(), "is not a tag"),
         ("quorate:wait", "wait", format!("`touch {planted}`"), "--wait"),
         (ASSEMBLE, "policy", "absent.toml".to_owned(), "does not have the policy absent.toml"),
-        (IMAGE, "policy", format!("\"; touch {planted}; \""), "cannot read"),
+        (IMAGE, "policy", format!("\"; touch {planted}; \""), "has no file"),
         (IMAGE, "builder", format!("'; touch {planted}; '"), "cannot be a slot"),
     ] {
         pipeline

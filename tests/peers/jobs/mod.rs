@@ -19,6 +19,7 @@ pub(crate) mod logged_releases;
 pub(crate) mod manual;
 pub(crate) mod merge_job;
 mod merge_project;
+pub(crate) mod moved_pin;
 pub(crate) mod new_platform;
 pub(crate) mod next_recipe;
 pub(crate) mod nix_matrix;

@@ -66,7 +66,6 @@ jobs:
         with:
           registry: __registry__
           image-name: __name__
-          policy: 'quorate.toml'
           builder: __builder__
           system: __system__
           keep: build-__suffix__
@@ -88,7 +87,9 @@ jobs:
       CANDIDATE: __repository__:${{ github.event.inputs.release || format('__commit_prefix__{0}', github.sha) }}
       COMMIT: ${{ github.event.inputs.release && 'any' || github.sha }}
       QUORATE_PROMOTE_REF: ${{ github.event.inputs.release && 'any' || github.ref || 'any' }}
+      # Each command fetches the policy from the default branch, and follows it during a wait.
       QUORATE_POLICY: quorate.toml
+      QUORATE_FETCH_POLICY: 'true'
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{ __registry_user__ }}:${{ secrets.REGISTRY_TOKEN }}
       QUORATE_ADOPT: __adopt__
@@ -99,40 +100,30 @@ jobs:
         with:
           persist-credentials: false
       - run: git show --no-patch --no-show-signature --format=QUORATE_COMMIT_TIME=%ct HEAD >>"$GITHUB_ENV"
-      # A release is never judged by its own policy.
+      # No file of this job comes from the release. The checkout keeps its login, with which git fetches the policy.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.event.repository.default_branch }}
-          persist-credentials: false
+      - uses: __late_votes_action__ #if has_late_votes
       - if: env.TASK == 'build'
         run: echo "REF_SUFFIX=-$(printf %.50s "${GITHUB_REF#refs/*/}" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_ENV"
       - if: env.TASK == 'build'
         run: quorate assemble "$CANDIDATE$REF_SUFFIX" --tag "__commit_prefix__$COMMIT" --from-tags "$CANDIDATE$REF_SUFFIX" --suffix __suffixes__
       - if: env.TASK == 'withdrawal'
         run: quorate verify "$CANDIDATE"
-      - if: env.TASK == 'build'
-        run: quorate promote "$CANDIDATE$REF_SUFFIX" --expect-commit "$COMMIT" --wait 2h --dry-run || echo WAIT_FAILED=true >>"$GITHUB_ENV"
-      # The release may have been withdrawn while it waited for votes.
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
-        with:
-          ref: ${{ github.event.repository.default_branch }}
-          persist-credentials: false
-      - uses: __late_votes_action__ #if has_late_votes
       # All tasks share this `quorate promote`, so an option that you add applies to late versions too.
       - shell: bash
         env: #if has_late_votes
           # A late version is only released if its git tag still points to its commit. #if has_late_votes
           LATE_VOTES_REMOTE: origin #if has_late_votes
-          LATE_VOTES_LOGIN: x-access-token:${{ github.token }} #if has_late_votes
         run: |
           candidate="$CANDIDATE${REF_SUFFIX-}" failed=0
           releases="$candidate $COMMIT"
-          if [ "$TASK" = build ] && late-votes is-pending "$candidate" "$COMMIT"; then echo PENDING=true >>"$GITHUB_ENV"; exit 0; fi #if allows_pending
-          if [ "$TASK" = build ] && late-votes explain-pending "$candidate" "$COMMIT"; then exit 1; fi #if fails_pending
           if [ "$TASK" = late-votes ]; then releases="$(late-votes list __repository__ __commit_prefix__)" || failed=$?; fi #if has_late_votes
-          # This wait only outlasts an outage. A wait for votes would miss a withdrawal.
-          if [ -z "${WAIT_FAILED-}" ]; then wait=5m; else wait=; fi
           while read -r image commit tags _ && [ -n "$image" ]; do
-            quorate promote "$image" --expect-commit "$commit" ${tags:+"--tag=$tags"} ${wait:+"--wait=$wait"} || failed=$?
+            quorate promote "$image" --expect-commit "$commit" ${tags:+"--tag=$tags"} --wait 2h || failed=$?
           done <<<"$releases"
+          if [ "$TASK" != build ] || [ "$failed" = 0 ]; then exit "$failed"; fi #if has_late_votes
+          if late-votes is-pending "$candidate" "$COMMIT"; then echo PENDING=true >>"$GITHUB_ENV"; exit 0; fi #if allows_pending
+          late-votes explain-pending "$candidate" "$COMMIT" || : #if fails_pending
           exit "$failed"

@@ -19,7 +19,6 @@ include:
       promote-if: __promote_if__
 # An image has room for a limited number of votes, so only the refs of the policy get one.
 quorate:image:
-  tags: [] # This job signs, so it stays off the runners that build.
   rules:
     - { if: __is_schedule__, when: never } #if has_late_votes
     - if: __is_release__

@@ -17,6 +17,13 @@ runs:
         git config remote.origin.url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
         login="Authorization: Basic $(printf 'x-access-token:%s' "$TOKEN" | base64 --wrap=0)"
         git config "http.$GITHUB_SERVER_URL/.extraheader" "$login"
-        git fetch --quiet --depth=1 origin "${REF:-$GITHUB_REF}"
+        # Like the real action, this leaves a local branch or a git tag.
+        ref="${REF:-$GITHUB_REF}" branch="${REF:-${GITHUB_REF#refs/heads/}}"
+        if [[ $ref == refs/tags/* ]]; then
+          refspec="+$ref:$ref" head=(--detach)
+        else
+          refspec="+refs/heads/$branch:refs/remotes/origin/$branch" head=(-B "$branch")
+        fi
+        git fetch --quiet --depth=1 --no-tags origin "$refspec"
         if [ "$KEEPS_LOGIN" != true ]; then git config --unset "http.$GITHUB_SERVER_URL/.extraheader"; fi
-        git checkout --quiet --force --detach FETCH_HEAD
+        git checkout --quiet --force "${head[@]}" "${refspec#*:}"
