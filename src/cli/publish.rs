@@ -65,7 +65,10 @@ pub(super) struct PublishArgs {
     /// Require this number of operators, if it is higher than in the policy
     #[arg(long, value_name = "N", default_value = NO_REQUIREMENT, env = "QUORATE_QUORUM")]
     quorum: ValueOrAny<NonZeroU32>,
-    /// Require the quorum of this environment, if it is higher than in the policy
+    /// Least quorum of each public tag [default: the environment of `verify`]
+    ///
+    /// Without this option, a tag of a lower environment, such as `staging`, is skipped until its image has the votes that
+    /// `verify` needs. A tag of a stricter environment always keeps its own quorum.
     #[arg(long, value_name = "NAME", env = "QUORATE_ENVIRONMENT")]
     environment: Option<String>,
     /// Allow tags to move away from this image, which the policy does not approve. May be repeated

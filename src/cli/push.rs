@@ -15,13 +15,17 @@ use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::Policy;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::folder_policy::read_folder_policy;
 use super::help::HelpPage;
 use super::policy_ref::PolicyRefArg;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists, normalize_image_name};
+use crate::ops::assemble::options::FOLDER_POLICY_NOTE;
+use crate::ops::broken_policy::BrokenPolicy;
 use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
 
 /// Push the image of a build, without a daemon
@@ -29,8 +33,8 @@ use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
 /// Layers are always compressed to the same bytes, so every builder gets the same digest. `--dry-run` prints it without a
 /// registry. Each layer is compared with the image configuration before it is pushed.
 ///
-/// Only `promote` writes `latest`, or moves a version tag. `push` can create a version tag such as `1.4.2`, unless `--policy`
-/// has a rule for it, and warns that the tag has no quorum. The first line of the output is the image by digest.
+/// Only `promote` writes `latest`, or a tag for which the policy has a rule. Without a policy, `push` can create a version
+/// tag such as `1.4.2`, and warns that the tag has no quorum. The first line of the output is the image by digest.
 #[derive(Args)]
 #[command(after_help = "\
 SOURCE is one of:
@@ -93,7 +97,7 @@ pub(super) struct PushArgs {
     /// Folder that contains `/nix/store`
     #[arg(long, value_name = "DIR", default_value = "/", env = "QUORATE_STORE_ROOT")]
     store_root: PathBuf,
-    /// Policy file. Its release tags are refused
+    /// Policy file. Its release tags are refused [default: quorate.toml]
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -162,6 +166,10 @@ impl CliCommand for PushArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let (policy, broken_policy) = match self.read_policy(session).await?.transpose() {
+            Ok(policy) => (policy, None),
+            Err(broken) => (None, Some(broken)),
+        };
         let request = PushRequest {
             source: self.source.clone(),
             targets: self.collect_targets()?,
@@ -179,7 +187,8 @@ impl CliCommand for PushArgs {
             zstd: self.compress == Some(CompressionArg::Zstd),
             reuse: !self.no_reuse,
             usual: self.compress.is_none(),
-            policy: self.policy_ref.read_named_policy(self.policy.as_deref(), session).await?,
+            policy,
+            broken_policy,
             dry_run: self.dry_run,
         };
 
@@ -191,6 +200,9 @@ impl CliCommand for PushArgs {
         }
 
         let result = push_image(&registry, &request).await?;
+        if let Some(broken) = &request.broken_policy {
+            session.warn(&broken.to_warning());
+        }
         if let PushOutcome::Pushed(pushed) = &result
             && self.compress == Some(CompressionArg::None)
             && pushed
@@ -226,6 +238,24 @@ impl CliCommand for PushArgs {
 }
 
 impl PushArgs {
+    /// The policy that the options name, or else the policy in the current folder.
+    async fn read_policy(
+        &self,
+        session: &CommandSession,
+    ) -> Result<Option<Result<Policy, BrokenPolicy>>, Error> {
+        if let Some(named) = self.policy_ref.read_named_policy(self.policy.as_deref(), session).await? {
+            return Ok(Some(Ok(named)));
+        }
+
+        let found = read_folder_policy(session)?;
+        if let Some(Ok(policy)) = &found
+            && self.targets.iter().any(|(repository, _)| !policy.rules_for_repository(repository).is_empty())
+        {
+            session.print_note(FOLDER_POLICY_NOTE);
+        }
+        Ok(found)
+    }
+
     /// Each repository once, with its tags.
     fn collect_targets(&self) -> Result<Vec<(Repository, Vec<Tag>)>, Error> {
         let mut common_tags = flatten_lists(&self.tags);

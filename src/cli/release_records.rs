@@ -25,7 +25,8 @@ use crate::ops::sign::{SigningContext, SigningMethod};
 pub(super) struct ReleaseRecordArgs {
     /// Sign a record of the promotion and attach it to the image
     ///
-    /// The record is an SLSA verification summary, for tools that can only check one signature.
+    /// The record is an SLSA verification summary, for tools that can only check one signature. It needs the quorum of
+    /// `verify`, unless `--environment` names a lower one.
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_RECORD")]
     record: bool,
     /// With `--record`: URI of the verifier in the record

@@ -7,6 +7,7 @@ pub(crate) mod assemble;
 mod attachments;
 pub(crate) mod attest;
 pub(crate) mod audit;
+pub(crate) mod broken_policy;
 pub(crate) mod compare;
 #[cfg(feature = "anchor-evm")]
 pub(crate) mod contract_votes;

@@ -19,12 +19,12 @@ use quorate_system::files;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Platform, Reference, Tag, TagOrDigest, media_type};
-use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::{ImageRule, Policy};
 
 use self::order::TagArg;
 use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::folder_policy::read_folder_policy;
 use super::help::HelpPage;
 use super::policy_ref::PolicyRefArg;
 use super::session::{CommandSession, OutputFormat};
@@ -48,7 +48,7 @@ const AMBIGUOUS_PLATFORMS_HINT: &str = "the policy has several images in this re
 /// The configuration of each image determines its platform. The same images always give the same index. If a source is
 /// an index, its images are used. Their provenance and SBOMs become referrers of the images.
 ///
-/// Only `promote` writes `latest`, or moves a version tag. With sources and without `--policy`, `assemble` can create a version
+/// Only `promote` writes `latest`, or a tag for which the policy has a rule. Without a policy, `assemble` can create a version
 /// tag such as `1.4.2`, and warns that the tag has no quorum. The first line of the output is the index by digest.
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
@@ -117,6 +117,8 @@ pub(super) struct AssembleArgs {
     #[arg(long, value_name = "COMMIT", env = "QUORATE_ASSEMBLE_COMMIT")]
     commit: Option<CommitHash>,
     /// Policy file. Its platforms are required, and its release tags are refused
+    ///
+    /// Without this option, `quorate.toml` in the current folder protects its release tags.
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -439,23 +441,17 @@ impl AssembleArgs {
         options: &AssembleOptions<'_>,
         session: &CommandSession,
     ) -> Result<Option<Policy>, Error> {
-        if self.policy_ref.is_given() {
+        if options.is_policy_named {
             return self.policy_ref.read_named_policy(self.policy.as_deref(), session).await;
         }
 
-        let Some(path) = self.policy.clone().or_else(files::find_default_policy) else { return Ok(None) };
-        let error = match session.read_policy(&path) {
-            Err(error) if !options.needs_policy() => error,
-            policy => return policy.map(Some),
+        let broken = match read_folder_policy(session)?.transpose() {
+            Ok(policy) => return Ok(policy),
+            Err(broken) if options.needs_policy() => return Err(broken.error),
+            Err(broken) => broken,
         };
-
-        let Ok(bytes) = files::read_file(&path) else { return Err(error) };
-        if options.may_write_release_tag(&String::from_utf8_lossy(&bytes))? {
-            return Err(error);
-        }
-
-        let cause = to_printable_line(&error.to_string_with_causes());
-        session.warn(&format!("{cause}. It has no rule for these tags, so the command continues"));
+        options.check_tags(&broken)?;
+        session.warn(&broken.to_warning());
         Ok(None)
     }
 

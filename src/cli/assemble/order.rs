@@ -3,6 +3,7 @@
 
 use std::str::FromStr;
 
+use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_image::ImageStore;
 use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
@@ -96,8 +97,7 @@ impl AssembleArgs {
 
         // Only `promote` writes release tags, and one run writes to one repository.
         let is_in_store = |named: &&TagArg| named.repository.as_ref().is_none_or(|own| store == own.into());
-        let assemble = self.to_assemble_options();
-        let is_writable = |tag: &Tag| assemble.to_candidate_tag(tag.clone(), rules).is_ok();
+        let is_writable = |tag: &Tag| CandidateTag::new(tag.clone(), rules.iter().copied()).is_ok();
         let mut tags: Vec<Tag> =
             named.iter().filter(is_in_store).map(|named| named.tag.clone()).filter(is_writable).collect();
         if tags.is_empty() {

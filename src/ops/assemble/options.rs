@@ -14,10 +14,14 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Tag, annotation};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::ImageRule;
-use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role, may_govern_tag};
+use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 
 use super::source_options::{SelectedSources, SourceOptions};
 use super::{AssembleRequest, IndexType};
+use crate::ops::broken_policy::BrokenPolicy;
+
+/// The note for a command that names no policy, if the policy in its folder changes the result.
+pub(crate) const FOLDER_POLICY_NOTE: &str = "using the policy `quorate.toml`";
 
 const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \
      `flavor: latest=false`; `quorate promote` moves `latest`";
@@ -56,13 +60,13 @@ impl AssembleOptions<'_> {
 
         let mut tags = Vec::new();
         for tag in self.list_named_tags() {
-            tags.push(self.to_candidate_tag(tag, rules)?);
+            tags.push(self.to_candidate_tag(tag, rules, messages)?);
         }
         if self.use_docker_metadata {
             let metadata = build_outputs::read_docker_metadata(self.sources.target_repository()?)?;
             for tag in metadata.tags {
                 let is_latest = tag.as_str() == "latest";
-                tags.push(self.to_candidate_tag(tag, rules).map_err(|error| {
+                tags.push(self.to_candidate_tag(tag, rules, messages).map_err(|error| {
                     if is_latest { error.hint(METADATA_ACTION_LATEST_HINT) } else { error }
                 })?);
             }
@@ -123,15 +127,15 @@ impl AssembleOptions<'_> {
         (!rules.is_empty()).then_some(RequiredPlatforms { required, optional, by: "the policy" })
     }
 
-    /// Whether a policy that does not load may govern a tag of the request.
-    pub(crate) fn may_write_release_tag(&self, policy_text: &str) -> Result<bool, Error> {
-        let Ok(repository) = self.sources.target_repository() else { return Ok(false) };
+    /// Fails if a policy that does not load may govern a tag of the request.
+    pub(crate) fn check_tags(&self, broken: &BrokenPolicy) -> Result<(), Error> {
+        let Ok(repository) = self.sources.target_repository() else { return Ok(()) };
 
         let mut tags = self.list_named_tags();
         if self.use_docker_metadata {
             tags.extend(build_outputs::read_docker_metadata(repository)?.tags);
         }
-        Ok(tags.iter().any(|tag| may_govern_tag(policy_text, repository, tag)))
+        tags.iter().try_for_each(|tag| broken.check_tag(repository, tag))
     }
 
     /// The tag of TARGET, and the tags of `--tag`.
@@ -139,12 +143,16 @@ impl AssembleOptions<'_> {
         self.sources.target_tag.into_iter().chain(&self.further_tags).cloned().collect()
     }
 
-    pub(crate) fn to_candidate_tag(&self, tag: Tag, rules: &[&ImageRule]) -> Result<CandidateTag, Error> {
-        if self.needs_policy() {
-            CandidateTag::new(tag, rules.iter().copied())
-        } else {
-            CandidateTag::beside_policy(tag, rules)
+    fn to_candidate_tag(
+        &self,
+        tag: Tag,
+        rules: &[&ImageRule],
+        messages: &impl Messages,
+    ) -> Result<CandidateTag, Error> {
+        if !self.is_policy_named && matches!(find_tag_role(&tag, rules), TagRole::Release(_)) {
+            messages.note(FOLDER_POLICY_NOTE);
         }
+        CandidateTag::new(tag, rules.iter().copied())
     }
 
     /// The rules whose platforms the index must have. A preview such as `pr-12` may have any platforms.
@@ -158,14 +166,11 @@ impl AssembleOptions<'_> {
             return rules;
         }
 
-        let is_release_tag = |tag: &CandidateTag| {
-            matches!(find_tag_role(tag.tag(), rules), TagRole::Release(_) | TagRole::Version)
-        };
-        if !tags.iter().any(is_release_tag) {
+        if !tags.iter().any(|tag| find_tag_role(tag.tag(), rules) == TagRole::Version) {
             return &[];
         }
 
-        messages.note("using the policy `quorate.toml`");
+        messages.note(FOLDER_POLICY_NOTE);
         rules
     }
 

@@ -115,6 +115,9 @@ impl PromotionRun<'_> {
         }
         self.confirm_policy().await?;
 
+        let gathered = &judgement.judged.gathered;
+        self.check_quorum_of_record(approval, &gathered.candidate, &gathered.evidence)?;
+
         journal.append_step("copying", json!({ "from": self.request.image.repository.to_string() }))?;
         Box::pin(self.copy_with_attachments(&mut judgement, &presence.await)).await?;
 

@@ -18,7 +18,8 @@
 //! | `unmoved_tags` | where tags such as `latest` stay after a refusal |
 //! | `preview` | the steps up to the plan, for `status` |
 //! | `advice` | the `promote` commands that reports and hints print |
-//! | `warnings` | records and tags that `verify` refuses, and tags that a release log does not protect |
+//! | `record_quorum` | the quorum that `--record` needs |
+//! | `warnings` | votes that are too old for `verify`, and tags that a release log does not protect |
 //! | `untag`, `wait` | the options of these names |
 
 mod advice;
@@ -31,6 +32,7 @@ mod newer_release;
 mod other_versions;
 mod preview;
 mod progress;
+mod record_quorum;
 mod request;
 mod steps;
 mod tag_state;
@@ -211,6 +213,7 @@ impl<'a> PromotionRun<'a> {
         journal: &mut Journal,
     ) -> Result<PromoteReport, PromotionEarlyEnd> {
         let (judged, named_tags) = self.judge_release(image, journal).await?;
+        self.check_quorum_of_record(&judged.image.approval, &judged.image.candidate, &judged.image.evidence)?;
         let tags = Box::pin(self.read_and_plan_tags(&judged.image, named_tags)).await?;
         let planned = PlannedPromotion::new(judged, tags, journal)?;
         self.confirm_policy().await?;

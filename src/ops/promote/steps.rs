@@ -171,11 +171,9 @@ impl PromotionRun<'_> {
         let recorded = async {
             let promoted = state.release.image.clone();
             state.release.report.record = Box::pin(self.sign_record(&promoted, journal)).await?;
-            state.release.report.risks.extend(self.warn_of_refused_record(&promoted));
+            state.release.report.risks.extend(self.warn_of_expired_record(&promoted));
             Box::pin(self.add_to_release_logs(&mut state)).await?;
             state.release.report.risks.extend(self.warn_of_expired_votes(&state.plan.writes));
-            state.release.report.tags_refused_by_verify =
-                self.list_tags_refused_by_verify(&state.plan.writes);
             Box::pin(self.record_newer_releases(&mut state, journal)).await
         };
         let recorded = recorded.await;
@@ -249,7 +247,13 @@ impl PromotionRun<'_> {
         let Some(recording) = self.request.record_signer else { return Ok(None) };
         recording.signing.client.restart_time_limit(self.request.step_timeout);
 
-        let ApprovedImage { approval, candidate, .. } = image;
+        let ApprovedImage { approval, candidate, evidence } = image;
+        // The promoted release has passed this check. The tag of a newer release must still move, as after a withdrawal.
+        if let Err(refusal) = self.check_quorum_of_record(approval, candidate, evidence) {
+            self.messages.warn(&refusal.to_string_with_causes());
+            return Ok(None);
+        }
+
         let context = self.step_context();
         let signed = sign_and_attach_record(
             &context,
@@ -279,7 +283,7 @@ impl PromotionRun<'_> {
         for image in plan.writes.iter().filter_map(TagWrite::newer_target) {
             if recorded.insert((image.approval.digest(), image.approval.quorum())) {
                 self.sign_record(image, journal).await?;
-                release.report.risks.extend(self.warn_of_refused_record(image));
+                release.report.risks.extend(self.warn_of_expired_record(image));
             }
         }
         Ok(())
@@ -391,7 +395,7 @@ impl PromotionRun<'_> {
                 self.search_newer_release(&write.target().approval, &request, &new_tags).await?
             {
                 let current_digest = self.move_to_newer_release(tag, &newer, journal).await?;
-                release.report.risks.extend(self.warn_of_refused_record(&newer.image));
+                release.report.risks.extend(self.warn_of_expired_record(&newer.image));
                 write.record_newer_release(newer, current_digest);
             }
         }

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_report::printed_command::PrintedCommand;
-use quorate_report::verdict::describe_refusal;
 use quorate_system::clock;
 use quorate_types::oci::{Digest, Tag};
-use quorate_verify::policy::{ReleaseExpectations, Verdict, decide};
+use quorate_verify::policy::{ReleaseExpectations, decide};
 
 use super::tag_state::TagWrite;
 use super::{ApprovedImage, PromotionRun};
@@ -17,22 +16,16 @@ const RENEWAL_ADVICE: &str =
     "Have the builders build the release again, and renew their votes with `attest --again`";
 
 impl PromotionRun<'_> {
-    /// With `--record`: a warning if `verify` refuses the image. Other tools count no votes.
-    pub(super) fn warn_of_refused_record(&self, image: &ApprovedImage) -> Option<String> {
+    /// With `--record`: a warning if the votes are recent enough for a promotion, but not for `verify`.
+    pub(super) fn warn_of_expired_record(&self, image: &ApprovedImage) -> Option<String> {
         self.request.record_signer?;
-        let refusal = self.find_refusal_of_verify(image, None)?;
-        let (why, advice) = if refusal.has_expired_quorum() {
-            (EXPIRED_VOTES.to_owned(), RENEWAL_ADVICE)
-        } else {
-            let advice = "Sign the records of a lower environment with another key or workflow than releases";
-            (describe_refusal(&refusal), advice)
-        };
-
-        Some(format!(
-            "`verify` refuses {} ({why}), but cosign and Kyverno accept its record under any tag. {advice}, or leave out \
-             `--record`",
-            image.approval.digest()
-        ))
+        self.has_expired_quorum(image, None).then(|| {
+            format!(
+                "`verify` refuses {} ({EXPIRED_VOTES}), but cosign and Kyverno accept its record under any tag. \
+                 {RENEWAL_ADVICE}, or leave out `--record`",
+                image.approval.digest()
+            )
+        })
     }
 
     /// A warning for the tags whose votes are recent enough for a promotion, but not for `verify`.
@@ -42,33 +35,18 @@ impl PromotionRun<'_> {
             return None;
         }
 
-        let expired = self.list_refused_writes(writes).filter(|(_, refusal)| refusal.has_expired_quorum());
-        let tags: Vec<_> = expired.map(|(tag, _)| format!("`{tag}`")).collect();
+        let due = writes.iter().filter(|write| write.is_due());
+        let expired = due.filter(|write| self.has_expired_quorum(write.target(), Some(write.tag())));
+        let tags: Vec<_> = expired.map(|write| format!("`{}`", write.tag())).collect();
         (!tags.is_empty()).then(|| {
             format!("`verify` refuses {}, because {EXPIRED_VOTES}. {RENEWAL_ADVICE}", tags.join(", "))
         })
     }
 
-    /// The tags of a copy that `verify` refuses, each with the cause. Expired votes have their own warning.
-    pub(super) fn list_tags_refused_by_verify(&self, writes: &[TagWrite]) -> Vec<(Tag, String)> {
-        if self.request.to.is_none() {
-            return Vec::new();
-        }
-
-        let refused = self.list_refused_writes(writes).filter(|(_, refusal)| !refusal.has_expired_quorum());
-        refused.map(|(tag, refusal)| (tag, describe_refusal(&refusal))).collect()
-    }
-
-    fn list_refused_writes(&self, writes: &[TagWrite]) -> impl Iterator<Item = (Tag, Verdict)> {
-        writes.iter().filter(|write| write.is_due()).filter_map(|write| {
-            Some((write.tag().clone(), self.find_refusal_of_verify(write.target(), Some(write.tag()))?))
-        })
-    }
-
-    fn find_refusal_of_verify(&self, image: &ApprovedImage, tag: Option<&Tag>) -> Option<Verdict> {
+    fn has_expired_quorum(&self, image: &ApprovedImage, tag: Option<&Tag>) -> bool {
         let expected = ReleaseExpectations { tag: tag.cloned(), ..ReleaseExpectations::default() };
         let verdict = decide(self.context.policy, &image.candidate, &image.evidence, clock::now(), &expected);
-        verdict.approval().is_none().then_some(verdict)
+        verdict.approval().is_none() && verdict.has_expired_quorum()
     }
 
     /// One warning for all tags that have the same log, cause and remedy.

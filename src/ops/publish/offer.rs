@@ -12,7 +12,9 @@ use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::offers::OfferSkipCause;
 use quorate_verify::policy::plan::publisher::OfferStep;
 use quorate_verify::policy::plan::tag_names::{TagName, VersionOffer};
-use quorate_verify::policy::requested_quorum::RequestedQuorum;
+use quorate_verify::policy::requested_quorum::{
+    RequestedQuorum, find_higher_quorum_of_verify, find_stricter_environment,
+};
 use quorate_verify::policy::{Approval, ReleaseExpectations, VerdictPurpose};
 
 use super::PublishRun;
@@ -77,11 +79,15 @@ impl PublishRun<'_> {
             Ok::<_, Error>(PromoteArguments { only_versions: vec![offer.version.clone()], ..arguments })
         };
 
-        let judged = self.preview(&to_arguments(vec![offer.tag.clone()])?).await?;
+        let of_version = to_arguments(vec![offer.tag.clone()])?;
+        let judged = self.preview(&of_version).await?;
         let mut tags = match self.publisher.judge_version(offer, &judged.verdict) {
             OfferStep::Plan(tags) => tags,
             step => return Ok(end_offer(&step, judged)),
         };
+        if self.lacks_quorum_of_verify(&of_version).await? {
+            return Ok(OfferPlan::Skip(OfferSkipCause::LowerEnvironment));
+        }
         if let Some((tag, error)) = tags.iter().find_map(|tag| self.unknown_ceilings.get_key_value(tag)) {
             let problem = format!("the release of `{tag}` in the build repository cannot be read");
             return Err(Error::undecided(problem).caused_by(error.clone()));
@@ -143,6 +149,10 @@ impl PublishRun<'_> {
         let (OfferStep::Plan(_), Some(approval)) = (&step, planned.verdict.approval()) else {
             return Ok(end_offer(&step, planned));
         };
+        let arguments = PromoteArguments { commit: Some(approval.commit().clone()), ..arguments };
+        if self.lacks_quorum_of_verify(&arguments).await? {
+            return Ok(OfferPlan::Skip(OfferSkipCause::LowerEnvironment));
+        }
         if planned.tags.iter().any(stays_on_newer_release) {
             return Ok(OfferPlan::Skip(OfferSkipCause::NotNewer));
         }
@@ -150,7 +160,6 @@ impl PublishRun<'_> {
             return Ok(OfferPlan::Refuse(Box::new(planned)));
         }
 
-        let arguments = PromoteArguments { commit: Some(approval.commit().clone()), ..arguments };
         if let Some(moved) = planned.to_release_tags().0.first()
             && self.publisher.needs_person(approval, moved)
             && (self.publisher.was_published(approval, moved)?
@@ -162,6 +171,21 @@ impl PublishRun<'_> {
             return Ok(OfferPlan::LeaveToPerson(Box::new(pending)));
         }
         Ok(OfferPlan::Promote(Box::new(arguments)))
+    }
+
+    /// Whether an offer that has the quorum of its tags lacks the higher quorum of `verify`.
+    async fn lacks_quorum_of_verify(&self, arguments: &PromoteArguments) -> Result<bool, Error> {
+        let Some(raised) = self.raise_to_quorum_of_verify(arguments) else { return Ok(false) };
+        Ok(self.preview(&raised).await?.verdict.approval().is_none())
+    }
+
+    /// The arguments with the quorum of `verify`, if they need fewer operators and `--environment` does not allow that.
+    fn raise_to_quorum_of_verify(&self, arguments: &PromoteArguments) -> Option<PromoteArguments> {
+        let request = self.request;
+        let needed = find_higher_quorum_of_verify(request.policy, request.public, &arguments.tags)?;
+        let is_lower =
+            request.environment.is_none() && request.quorum.is_none_or(|given| given < needed.quorum);
+        is_lower.then(|| PromoteArguments { raised_quorum: Some(needed.clone()), ..arguments.clone() })
     }
 
     /// Whether an earlier run has copied the votes that `tag` needs. A tag that moves alone may leave no other sign.
@@ -203,6 +227,8 @@ impl PublishRun<'_> {
     /// Runs `promote`, which judges the release again.
     pub(super) async fn promote(&mut self, offered: &Tag, arguments: &PromoteArguments) -> OfferResult {
         let request = self.request;
+        let raised = self.raise_to_quorum_of_verify(arguments);
+        let arguments = raised.as_ref().unwrap_or(arguments);
         let promotion = PromoteRequest {
             votes_from: request.votes_from.clone(),
             no_attachments: request.no_attachments,
@@ -249,8 +275,11 @@ impl PublishRun<'_> {
         tags: Vec<Tag>,
     ) -> Result<PromoteArguments, Error> {
         let request = self.request;
-        let quorum =
-            RequestedQuorum { operators: request.quorum, environment: request.environment.as_deref() };
+        // One run offers the tags of all environments.
+        let environment = request.environment.as_deref().map(|name| {
+            find_stricter_environment(request.policy, request.public, &tags, name).unwrap_or(name)
+        });
+        let quorum = RequestedQuorum { operators: request.quorum, environment };
         Ok(PromoteArguments {
             to: Some(request.public.clone()),
             commit,

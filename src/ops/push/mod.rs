@@ -54,10 +54,11 @@ async fn prepare_and_send_image(
             request.policy.as_ref().map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
         let mut candidates = Vec::new();
         for tag in tags {
-            candidates.push(CandidateTag::new(
-                add_platform_suffix(tag, request.suffix, system, &config)?,
-                rules.clone(),
-            )?);
+            let tag = add_platform_suffix(tag, request.suffix, system, &config)?;
+            if let Some(broken) = &request.broken_policy {
+                broken.check_tag(repository, &tag)?;
+            }
+            candidates.push(CandidateTag::new(tag, rules.clone())?);
         }
         destinations.push(PushDestination::new(repository, candidates));
     }

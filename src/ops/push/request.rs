@@ -5,6 +5,8 @@ use quorate_storage::outgoing_image::PrepareOptions;
 use quorate_types::oci::{NixSystem, Repository, Tag};
 use quorate_verify::policy::Policy;
 
+use crate::ops::broken_policy::BrokenPolicy;
+
 /// An image to push, and its targets.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 pub(crate) struct PushRequest {
@@ -27,6 +29,8 @@ pub(crate) struct PushRequest {
     pub(crate) reuse: bool,
     /// The policy whose release tags are refused.
     pub(crate) policy: Option<Policy>,
+    /// Takes the place of a policy in the current folder that does not load.
+    pub(crate) broken_policy: Option<BrokenPolicy>,
     /// Whether to contact no registry.
     pub(crate) dry_run: bool,
 }

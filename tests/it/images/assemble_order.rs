@@ -99,6 +99,7 @@ fn a_tag_with_a_platform_is_written_if_no_image_of_that_platform_is_lost() {
 #[test]
 fn a_dry_run_warns_about_a_new_version_tag() {
     let env = start_with_images();
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
     let version = "APP:2.0.0 APP:git-a-amd64 APP:git-a-arm64";
     assemble(&env, &format!("{version} --dry-run"))
         .exits(0)

@@ -732,6 +732,7 @@ fn without_a_rule_a_version_tag_is_created_and_never_replaced() {
     }
     let policy = env.policy_text(2).replace("/acme/app\"", "/acme/other\"");
     env.write("other.toml", policy);
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
     let repository = env.repository();
     let push = |file: &str, more: &[&str]| {
         let arguments = [&["push", file, &repository, "-o", "json"], more].concat();

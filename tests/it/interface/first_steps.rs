@@ -123,17 +123,11 @@ fn assemble_with_sources_follows_the_policy_of_the_folder() {
         quorate_support::ProgramOutput::from_command(&mut command)
     };
 
-    assemble("1.4.2", &["1.4.2-amd64"]).exits(1).notes("platform-missing");
+    for sources in [&[][..], &["1.4.2-amd64"], &["1.4.2-amd64", "1.4.2-arm64"]] {
+        assemble("1.4.2", sources).exits(2).notes("git-v1.4.2");
+    }
     assert_eq!(env.tag_digest("1.4.2"), None);
     assemble("git-v1.4.2", &["1.4.2-amd64", "1.4.2-arm64"]).exits(0);
-
-    // Named sources can get a new version tag.
-    assemble("1.4.2", &[]).exits(2).notes("git-v1.4.2");
-    assemble("1.4.2", &["1.4.2-amd64", "1.4.2-arm64"]).exits(0).notes("without a quorum");
-    let created = env.tag_digest("1.4.2").unwrap();
-    env.push("other-arm64", "arm64", "other");
-    assert_ne!(assemble("1.4.2", &["1.4.2-amd64", "other-arm64"]).code, 0);
-    assert_eq!(env.tag_digest("1.4.2"), Some(created));
 }
 
 #[test]

@@ -82,10 +82,13 @@ fn the_policy_of_the_folder_only_applies_to_release_tags() {
     for preview in ["pr-12", "1.4.2-amd64"] {
         assert_eq!(assemble(preview, &["one-amd64"]).exits(0).stderr, "");
     }
-    for version in ["1.4.2", "v1.4.2"] {
-        assemble(version, &["one-amd64"]).exits(1).notes("platform-missing");
+    assemble("v1.4.2", &["one-amd64"]).exits(1).notes("platform-missing");
+    assemble("git-v1.4.2", &["one-amd64", "one-arm64"]).exits(0);
+    for release in ["1.4.2", "stable"] {
+        let refused = assemble(release, &["one-amd64", "one-arm64"]).exits(2);
+        refused.notes("the policy governs it").notes("using the policy `quorate.toml`");
+        assert_eq!(env.tag_digest(release), None);
     }
-    assemble("stable", &["one-amd64", "one-arm64"]).exits(2).fails_with("the policy governs it");
     env.quorate(&["assemble", &env.reference("pr-12"), &env.reference("one-amd64")])
         .exits(1)
         .notes("platform-missing");
@@ -97,4 +100,37 @@ fn the_policy_of_the_folder_only_applies_to_release_tags() {
         .exits(2)
         .fails_with("the policy `quorate.toml` is refused");
     assert_eq!(env.tag_digest("stable"), None);
+}
+
+#[test]
+fn push_writes_no_release_tag_of_the_policy_in_its_folder() {
+    let env = TestEnv::start().with_rules(VERSIONS);
+    env.write("image.tar", build_image("amd64", "hello").docker_archive());
+    let push = |target: &str, options: &[&str]| {
+        let mut command = env.command(&["push", "image.tar", target]);
+        ProgramOutput::from_command(command.args(options).env_remove("QUORATE_POLICY"))
+    };
+    let push_other_tags = || {
+        push(&env.reference("pr-12"), &[]).exits(0);
+        push(&env.reference("stable"), &["--suffix", "arch"]).exits(0);
+        push(&format!("{}/acme/other:stable", env.host()), &[]).exits(0)
+    };
+
+    assert_eq!(push_other_tags().stderr, "");
+    push(&env.reference("1.4.2"), &["--suffix", "arch"]).exits(0);
+    for tag in ["stable", "1.4.2"] {
+        let refused = push(&env.reference("pr-13"), &["--tag", tag]).exits(2);
+        refused.notes("the policy governs it").notes("using the policy `quorate.toml`");
+    }
+
+    env.edit_policy("version = 1", "version = 1\nfield_of_a_later_version = true");
+    push_other_tags().notes("warning: the policy `quorate.toml` is refused");
+    for tag in ["stable", "1.4.2"] {
+        push(&env.reference(tag), &[]).exits(2).fails_with("the policy `quorate.toml` is refused");
+    }
+    assert_eq!(["stable", "1.4.2", "pr-13"].map(|tag| env.tag_digest(tag)), [None, None, None]);
+
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
+    push(&env.reference("stable"), &[]).exits(0);
+    push(&env.reference("1.4.2"), &[]).exits(0).notes("warning: `1.4.2` is now public without a quorum");
 }

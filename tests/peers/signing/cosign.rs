@@ -245,7 +245,9 @@ fn verify_record_with_cosign(registry: &RealRegistry, services: &SigstoreService
     assert_cosign_result(&judged("gate", SUMMARY, &index), Err(NO_BUNDLE), "nothing is promoted yet");
 
     vote("github");
-    project.run_json(0, &["promote", &candidate, "--tag", "staging", "--record", "--key", "staging.key"]);
+    let to_staging = ["promote", &candidate, "--tag", "staging", "--record", "--key", "staging.key"];
+    project.run(2, &to_staging);
+    project.run_json(0, &[&to_staging[..], &["--environment", "staging"]].concat());
     project.run_json(1, &["verify", &candidate]);
     assert_cosign_result(&judged("staging", SUMMARY, &index), Ok(()), "the key for staging");
     assert_cosign_result(&judged("gate", SUMMARY, &index), Err(OTHER_ROOT), "only a record for staging");

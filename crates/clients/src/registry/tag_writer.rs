@@ -15,7 +15,6 @@ use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::checked_release::CheckedRelease;
-use quorate_verify::policy::model::names::is_version_tag;
 use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 use quorate_verify::policy::{Approval, ImageRule, ImageUnderCheck};
 
@@ -60,32 +59,6 @@ impl CandidateTag {
     /// and tags that store votes are refused.
     pub fn new<'a>(tag: Tag, rules: impl IntoIterator<Item = &'a ImageRule>) -> Result<Self, Error> {
         let role = find_tag_role(&tag, &Vec::from_iter(rules));
-        Self::with_role(tag, role)
-    }
-
-    /// Accepts a tag for a command that names no policy, in a folder whose policy has these rules. Scripts rely on such
-    /// a command to create version tags.
-    pub fn beside_policy(tag: Tag, rules: &[&ImageRule]) -> Result<Self, Error> {
-        let role = match find_tag_role(&tag, rules) {
-            TagRole::Release(_) if is_version_tag(&tag) => TagRole::Version,
-            TagRole::Candidate => find_tag_role(&tag, &[]),
-            role => role,
-        };
-        Self::with_role(tag, role)
-    }
-
-    /// Accepts a tag that `promote --untag` may remove.
-    pub fn for_removal(tag: Tag, rules: &[&ImageRule]) -> Result<Self, Error> {
-        match Self::new(tag, rules.iter().copied())? {
-            // After its removal, a version could be created again with another image.
-            Self { tag, is_version: true } => {
-                Err(Error::invalid_request(format!("`{tag}` is a version, and may be a release")))
-            }
-            candidate => Ok(candidate),
-        }
-    }
-
-    fn with_role(tag: Tag, role: TagRole) -> Result<Self, Error> {
         let refusal = if matches!(role, TagRole::Release(_)) {
             Some("the policy governs it")
         } else if tag.as_str() == "latest" {
@@ -103,6 +76,17 @@ impl CandidateTag {
         }
 
         Ok(Self { tag, is_version: role == TagRole::Version })
+    }
+
+    /// Accepts a tag that `promote --untag` may remove.
+    pub fn for_removal(tag: Tag, rules: &[&ImageRule]) -> Result<Self, Error> {
+        match Self::new(tag, rules.iter().copied())? {
+            // After its removal, a version could be created again with another image.
+            Self { tag, is_version: true } => {
+                Err(Error::invalid_request(format!("`{tag}` is a version, and may be a release")))
+            }
+            candidate => Ok(candidate),
+        }
     }
 
     /// The tag.

@@ -78,8 +78,6 @@ pub struct PromoteReport {
     pub remarks: Vec<String>,
     /// Risks that the steps have found, which `--quiet` must not hide.
     pub risks: Vec<String>,
-    /// The tags of a copy that `verify` refuses, such as those of a lower environment, each with the cause.
-    pub tags_refused_by_verify: Vec<(Tag, String)>,
     /// If the release is not approved: tags such as `latest`, with the verdicts on the images that they still name.
     pub unmoved_tags: Vec<(Tag, Verdict)>,
 }
@@ -325,7 +323,6 @@ impl PromoteReport {
             tags_on_withdrawn_release: Vec::new(),
             remarks: Vec::new(),
             risks: Vec::new(),
-            tags_refused_by_verify: Vec::new(),
             unmoved_tags: Vec::new(),
         }
     }
@@ -360,9 +357,6 @@ impl PromoteReport {
             }
         }
 
-        if self.tags_refused_by_verify.is_empty() {
-            self.tags_refused_by_verify = earlier.tags_refused_by_verify;
-        }
         if let Some(record @ PromotionRecordOutcome::Attached { .. }) = earlier.record {
             self.record = Some(record);
         }

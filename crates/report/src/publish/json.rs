@@ -50,7 +50,7 @@ json_types! {
         cause: Option<&'static str>
             as Words(&[
                 "withdrawn", "git-tag-missing", "version-tag-missing", "not-newer", "may-undo-rollback", "before-quorum",
-                "git-tag-not-accepted", "name-unconfirmed",
+                "git-tag-not-accepted", "name-unconfirmed", "lower-environment",
             ]),
         /// The verdict on the votes.
         verdict: Option<&'static str> as Verdict,

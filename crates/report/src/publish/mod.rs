@@ -204,17 +204,11 @@ impl PublishReport {
         })
     }
 
-    /// The risks of the promotions, and the published tags that `verify` refuses.
+    /// The risks of the promotions.
     pub fn list_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for promotion in self.offers.iter().filter_map(OfferReport::promotion) {
             warnings.extend(promotion.risks.iter().cloned());
-            warnings.extend(promotion.tags_refused_by_verify.iter().map(|(tag, why)| {
-                format!(
-                    "the policy publishes `{tag}`, although `verify` refuses it ({why}). To publish only approved releases, \
-                     delete the tag rules of lower environments from the publisher's policy"
-                )
-            }));
         }
         for offer in &self.offers {
             if let OfferResult::Published(promotion) = &offer.result {
@@ -323,6 +317,10 @@ fn describe_skip(cause: OfferSkipCause) -> (&'static str, &'static str) {
         OfferSkipCause::BeforeQuorum => (
             "before-quorum",
             "the policy refuses the version, which is older than the first approved release",
+        ),
+        OfferSkipCause::LowerEnvironment => (
+            "lower-environment",
+            "the image has fewer votes than `verify` needs. To publish it anyway, name its environment in `--environment`",
         ),
     }
 }

@@ -71,6 +71,33 @@ impl RequestedQuorum<'_> {
     }
 }
 
+/// The quorum that `verify` needs in `repository`, if a promotion of `tags` needs fewer operators.
+pub fn find_higher_quorum_of_verify<'p>(
+    policy: &'p Policy,
+    repository: &Repository,
+    tags: &[Tag],
+) -> Option<&'p RequiredQuorum> {
+    let promotion = VerdictPurpose::Promote(tags.to_vec());
+    let rules = policy.rules_for_repository(repository).into_iter();
+    let lowered = rules.filter(|rule| rule.required_quorum(&promotion).quorum < rule.run.quorum);
+    lowered.map(|rule| &rule.run).max_by_key(|required| required.quorum)
+}
+
+/// The environment of `tags`, if it needs more operators than the environment `name`.
+pub fn find_stricter_environment<'p>(
+    policy: &'p Policy,
+    repository: &Repository,
+    tags: &[Tag],
+    name: &str,
+) -> Option<&'p str> {
+    let promotion = VerdictPurpose::Promote(tags.to_vec());
+    policy.rules_for_repository(repository).into_iter().find_map(|rule| {
+        let of_tags = rule.required_quorum(&promotion);
+        let is_stricter = *rule.environments.get(name)? < of_tags.quorum;
+        of_tags.environment.as_deref().filter(|_| is_stricter)
+    })
+}
+
 /// How to check a tag that `promote` writes with a lower quorum than the checks require, such as `staging`.
 pub fn advise_on_lower_environment(policy: &Policy, repository: &Repository, tag: &Tag) -> Option<String> {
     let promotion = VerdictPurpose::Promote(vec![tag.clone()]);

@@ -351,7 +351,12 @@ impl Generator {
         self.add_with_fault(build, action, fault);
     }
 
-    fn add_with_fault(&mut self, build: Build, action: Action, fault: Option<Fault>) {
+    fn add_with_fault(&mut self, build: Build, mut action: Action, fault: Option<Fault>) {
+        // The one vote that `staging` needs gets no record: see `promotion::publish::environments`.
+        if let (Action::Promote(promotion), TagRules::Environments) = (&mut action, self.setup.tag_rules) {
+            promotion.options.remove(&PromoteOption::Record);
+        }
+
         let is_repeated = self.uses(Feature::Reruns, 5);
         self.steps.push(Step { build, action, fault, is_repeated });
     }

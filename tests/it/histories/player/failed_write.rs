@@ -54,7 +54,8 @@ impl Player<'_> {
 
         let mut command = self.prepare_command(&arguments);
         if contested == ContestedTag::Version {
-            command.env_remove("QUORATE_POLICY");
+            // Only a `push` without any policy writes a version.
+            command.env_remove("QUORATE_POLICY").current_dir(self.project.fixtures.path(""));
         }
         Some(self.switchboard.spawn(command, self.project.addresses, None))
     }

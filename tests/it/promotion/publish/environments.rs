@@ -1,54 +1,91 @@
 //! A tag or record of a lower environment is not mistaken for an approval.
 
-use super::project::{MAIN, Project};
+use super::project::{Build, MAIN, Project, list_offers};
+
+const STAGING: &str = "environments = { staging = 1, production = 2 }
+tag = [{ name = '{version}', rule = 'immutable' }, { name = 'staging', rule = 'forward', environment = 'staging' }]";
+const RECORD: [&str; 3] = ["--record", "--key", "gate.key"];
 
 #[test]
-fn signing_or_publishing_an_image_that_verify_refuses_gets_a_warning() {
-    let project = Project::start(
-        "environments = { staging = 1, production = 2 }
-         tag = [{ name = 'staging', rule = 'forward', environment = 'staging' }]",
-    );
+fn one_vote_publishes_nothing() {
+    let project = Project::start(STAGING);
     project.env.quorate(&["key", "generate", "gate.key"]).exits(0);
-    let record = ["--record", "--key", "gate.key", "--quiet"];
-
     let staged = project.build(MAIN);
     project.vote(&staged, "github");
-    let promoted =
-        project.env.promote(&staged.release, &record).exits(0).notes("accept its record under any tag");
-    assert_eq!(promoted.json()["record"]["action"], "attached");
-    project.run(&record).shows(snapbox::str![[r#"
---- stdout
-✓ promoted  server1.example/acme/public
-  commit 707e8cd890a0, sequence 1
-  environment staging
-  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+    project.promote_in_ci(&staged);
 
-platform     votes         github     garnix     basement
-linux/amd64  1 (1 needed)  ✓ counted  · missing  · missing
-linux/arm64  1 (1 needed)  ✓ counted  · missing  · missing
+    for options in [&[][..], &["--all"], &["--dry-run"], &["--quorum", "1"], &RECORD] {
+        assert_eq!(list_offers(&project.publish_nothing(0, options)), ["staging skipped lower-environment"]);
+    }
+    project
+        .run(&[])
+        .exits(0)
+        .notes("note: `staging` is skipped: the image has fewer votes than `verify` needs");
 
-copied 2 images and 2 attestations from server2.example/acme/app
-✓ record  signed and attached (referrers), bundle sha256:bbbbbbbbbbbb…
-copied 1 attachment, not verified:
-  https://slsa.dev/verification_summary/v1 sha256:cccccccccccc… of
-    sha256:aaaaaaaaaaaa…
-✓ staging  new
+    project.vote(&staged, "garnix");
+    assert_eq!(list_offers(&project.publish(0, &RECORD)), ["staging published"]);
+    project.operate(&["verify", &project.public_image("staging")]).exits(0);
 
-versions: 0 in git, 0 in server2.example/acme/app
-server1.example/acme/public: 1 tag compared, 1 release judged
---- stderr
-warning: `verify` refuses sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa (1 vote is missing on each platform: garnix or basement), but cosign and Kyverno accept its record under any tag. Sign the records of a lower environment with another key or workflow than releases, or leave out `--record`
-warning: the policy publishes `staging`, although `verify` refuses it (1 vote is missing on each platform: garnix or basement). To publish only approved releases, delete the tag rules of lower environments from the publisher's policy
---- exit code 0
+    // A release does not wait for the next image of the lower environment.
+    let release = project.release("1.0.0");
+    let next = project.build(MAIN);
+    project.vote(&next, "github");
+    project.promote_in_ci(&next);
+    assert_eq!(
+        list_offers(&project.publish(0, &[])),
+        ["staging skipped lower-environment", "1.0.0 published"]
+    );
+    project.assert_public(&[("staging", Some(&staged)), ("1.0.0", Some(&release))]);
 
-"#]]);
-    project.assert_public(&[("staging", Some(&staged))]);
-    project.operate(&["verify", &project.public_image("staging")]).exits(1);
+    let with_option = project.publish(0, &[&RECORD[..], &["--environment", "staging"]].concat());
+    assert_eq!(list_offers(&with_option), ["staging published"]);
+    project.assert_public(&[("staging", Some(&next))]);
+}
 
-    let approved = project.release_ref(MAIN);
-    assert_eq!(project.env.promote(&approved.release, &record).exits(0).stderr, "");
-    assert_eq!(project.run(&record).exits(0).stderr, "");
-    project.assert_public(&[("staging", Some(&approved))]);
+#[test]
+fn a_version_of_a_lower_environment_waits_for_the_quorum_of_verify() {
+    let project = Project::start(
+        "environments = { staging = 1, production = 2 }
+         tag = [{ name = '{version}', rule = 'immutable', environment = 'staging' }]",
+    );
+    let build = project.build("refs/tags/v1.0.0");
+    project.vote(&build, "github");
+    project.promote_in_ci(&build);
+    assert_eq!(list_offers(&project.publish_nothing(0, &[])), ["1.0.0 skipped lower-environment"]);
+
+    project.vote(&build, "garnix");
+    assert_eq!(list_offers(&project.publish(0, &[])), ["1.0.0 published"]);
+}
+
+#[test]
+fn a_record_needs_the_quorum_of_verify() {
+    let project = Project::start(STAGING);
+    let env = &project.env;
+    env.quorate(&["key", "generate", "gate.key"]).exits(0);
+    let public = &project.public;
+    let [first, second] = [(); 2].map(|()| project.build(MAIN));
+    let promote =
+        |build: &Build, options: &[&str]| env.promote(&build.release, &[&RECORD[..], options].concat());
+
+    project.vote(&first, "github");
+    for options in [&[][..], &["--tag", "staging"], &["--dry-run"], &["--quorum", "1"]] {
+        promote(&first, options).exits(2).notes("gets no record").notes("`--environment staging`");
+    }
+    assert_eq!(env.tag_digest("staging"), None);
+    let copy = ["promote", &first.release.reference, "--to", public];
+    project.operate(&[&copy[..], &RECORD].concat()).exits(2).notes("gets no record");
+    assert!(project.registry.writes().is_empty());
+
+    assert!(env.promote(&first.release, &[]).exits(0).json()["record"].is_null());
+    assert_eq!(
+        promote(&first, &["--environment", "staging"]).exits(0).json()["record"]["action"],
+        "attached"
+    );
+
+    project.vote(&second, "github");
+    promote(&second, &["--environment", "production"]).exits(1);
+    project.vote(&second, "garnix");
+    assert_eq!(promote(&second, &["--tag", "staging"]).exits(0).json()["record"]["action"], "attached");
 }
 
 #[test]

@@ -265,27 +265,28 @@ note: `latest` is skipped: the public repository has a newer release for it
 
 #[test]
 fn a_lower_environment_gets_only_its_own_tag() {
+    const STAGING: [&str; 2] = ["--environment", "staging"];
     let project = Project::start(ENVIRONMENTS);
     let first = project.release("1.0.0");
-    project.publish(0, &[]);
+    project.publish(0, &STAGING);
 
     let [_, staged] = ["v1.1.0", "v1.2.0"].map(|git_tag| {
         let build = project.build(&format!("refs/tags/{git_tag}"));
         project.vote(&build, "github");
         project.promote_in_ci(&build);
-        assert_eq!(list_offers(&project.publish(0, &[])), ["staging published"]);
+        assert_eq!(list_offers(&project.publish(0, &STAGING)), ["staging published"]);
         project.assert_public(&[("staging", Some(&build)), ("latest", Some(&first))]);
         build
     });
 
     // Only the build repository offers a version.
     project.vote(&staged, "garnix");
-    project.publish_nothing(0, &[]);
+    project.publish_nothing(0, &STAGING);
     project.promote_in_ci(&staged);
-    assert_eq!(list_offers(&project.publish(0, &[])), ["1.2.0 published"]);
+    assert_eq!(list_offers(&project.publish(0, &STAGING)), ["1.2.0 published"]);
 
     project.roll_back("1.0.0", "staging");
-    let report = project.publish_nothing(1, &[]);
+    let report = project.publish_nothing(1, &STAGING);
     assert_eq!(list_offers(&report), ["staging skipped may-undo-rollback"]);
     assert_eq!(list_marks(&report), ["staging behind"]);
 }

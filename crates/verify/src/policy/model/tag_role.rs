@@ -112,6 +112,7 @@ fn has_candidate_suffix(tag: &Tag, rules: &[&ImageRule]) -> bool {
 }
 
 /// Whether a policy that does not load may have a rule for a tag: its text has strings for the repository and for the tag.
+/// A version needs no such string, because a policy without tag rules governs it too.
 pub fn may_govern_tag(policy_text: &str, repository: &Repository, tag: &Tag) -> bool {
     let strings = || policy_text.split(['"', '\'']);
     let covers_repository =
@@ -121,7 +122,8 @@ pub fn may_govern_tag(policy_text: &str, repository: &Repository, tag: &Tag) -> 
         None => Glob::new(text).matches(tag.as_str()),
     };
 
-    strings().any(covers_repository) && strings().any(matches_tag)
+    strings().any(covers_repository)
+        && (find_tag_role(tag, &[]) == TagRole::Version || strings().any(matches_tag))
 }
 
 #[cfg(test)]
@@ -214,7 +216,10 @@ mod tests {
             may_govern_tag(text, &repository.parse().unwrap(), &tag.parse().unwrap())
         };
 
-        assert_eq!(["stable", "web-1.4.2", "rc-1"].map(|tag| may_govern("ghcr.io/acme/app", tag)), [true; 3]);
+        assert_eq!(
+            ["stable", "web-1.4.2", "rc-1", "1.4.2"].map(|tag| may_govern("ghcr.io/acme/app", tag)),
+            [true; 4]
+        );
         assert!(!may_govern("ghcr.io/acme/app", "pr-12"));
         assert!(!may_govern("ghcr.io/other/app", "stable"));
     }

@@ -73,6 +73,8 @@ pub enum OfferSkipCause {
     MayUndoRollback,
     /// The version is refused, and older than the quorum.
     BeforeQuorum,
+    /// The image has the quorum of a lower environment, but not the quorum that `verify` needs.
+    LowerEnvironment,
 }
 
 impl TagRoute {
