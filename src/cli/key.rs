@@ -6,12 +6,14 @@ use clap::{Args, Subcommand};
 use quorate_clients::sigstore::program::SigningProgram;
 use quorate_clients::sigstore::signer::{KeyPair, KeySource};
 use quorate_report::key::KeyReport;
+use quorate_report::printed_command::PrintedCommand;
 use quorate_system::ci::git;
 use quorate_system::files;
 use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
+use super::new_policy_hint::move_out_of_checkout;
 use super::option_files::format_path;
 use super::session::CommandSession;
 use super::signing::DEFAULT_PASSPHRASE_VARIABLE;
@@ -30,7 +32,7 @@ enum KeySubcommand {
     /// Create a key pair (ECDSA P-256)
     ///
     /// Writes the private key to FILE, and the public key to FILE.pub. The private key is not encrypted; `openssl pkcs8
-    /// -topk8` encrypts it. Existing files are not overwritten.
+    /// -topk8` encrypts it. Existing files are not overwritten. FILE must be outside of a checkout, or ignored by git.
     #[command(after_help = "Example:\n  quorate key generate ../garnix.key")]
     Generate {
         /// File for the private key
@@ -58,12 +60,11 @@ impl CliCommand for KeyArgs {
         RunSettings { shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+    async fn run(&self, _session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
             KeySubcommand::Generate { file } => {
-                let generated = generate_key_files(file)?;
-                warn_if_git_would_add(file, session).await;
-                Ok(generated)
+                refuse_if_git_would_add(file).await?;
+                generate_key_files(file)
             }
             KeySubcommand::Public { key, key_passphrase_env } => {
                 let public = match key {
@@ -74,6 +75,26 @@ impl CliCommand for KeyArgs {
             }
         }
     }
+}
+
+async fn refuse_if_git_would_add(private_key: &Path) -> Result<(), Error> {
+    if !git::would_add_file(private_key).await {
+        return Ok(());
+    }
+
+    let error = Error::invalid_request(format!(
+        "`git add` would put the private key `{}` into your next commit",
+        format_path(private_key)
+    ));
+    let outside = move_out_of_checkout(private_key);
+    Err(if git::would_add_file(&outside).await {
+        error.hint(
+            "nothing was written; choose a file outside of the checkout, or add this file to `.gitignore`",
+        )
+    } else {
+        let command = PrintedCommand::new("key generate", format_path(&outside));
+        error.hint(format!("nothing was written; create the key outside of the checkout:\n{command}"))
+    })
 }
 
 /// Warns if the next `git add .` would stage a private key.

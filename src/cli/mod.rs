@@ -10,6 +10,7 @@ mod command;
 mod compare;
 mod completions;
 mod explain;
+mod first_policy;
 mod folder_policy;
 mod help;
 mod init;

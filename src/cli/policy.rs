@@ -8,12 +8,14 @@ use clap::{Args, Subcommand};
 use quorate_clients::registry::Access;
 use quorate_clients::sigstore::trust::check_local_trusted_roots;
 use quorate_init::first_policy::FirstPolicy;
+use quorate_init::{GitTagFormat, ReleaseRules};
+use quorate_report::init::OPERATORS_NOTE;
 use quorate_report::policy::{
     self as report, AddBuilderReport, NewPolicyReport, PolicyCheckReport, WithdrawReport,
 };
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
-use quorate_types::oci::{NixSystem, Reference, Repository, TagOrDigest};
+use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::advice::{
     count_active_operators, warn_of_builders_that_stay_silent, warn_of_excluded_prereleases,
@@ -23,8 +25,9 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{Policy, TransparencyLevel};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::first_policy::{read_builders, render_valid_policy};
 use super::help::{HelpPage, NETWORK_OPTIONS};
-use super::new_policy_hint::{format_new_policy_commands, format_public_key_commands};
+use super::new_policy_hint::format_new_policy_commands;
 use super::option_files::{format_path, read_public_key};
 use super::policy_ref::PolicyRefArg;
 use super::session::CommandSession;
@@ -33,7 +36,10 @@ use super::value_parsers::{
     PATH_SEPARATORS, PlatformArg, SeparatedList, flatten_lists, list_parser, parse_image_name, parse_path,
     transparency_parser,
 };
+use crate::ops::init::detect_project_home;
 use crate::ops::withdraw;
+
+const SOURCES_LINE: &str = "this line below each `[[image]]`:\nsources = [\"git+https://HOST/OWNER/NAME\"]";
 
 const MISSING_RELEASE_HINT: &str = "check the reference. A release that still waits for votes has no version tag, so name its \
     candidate, which `quorate status` shows";
@@ -81,7 +87,8 @@ struct NewPolicyArgs {
 enum PolicySubcommand {
     /// Print a first policy for builders with keys
     ///
-    /// Needs no checkout and no network. For a project on a forge, `quorate init` also writes the CI jobs.
+    /// The policy accepts builds of the git tags `v*`. In a checkout, it only accepts those of the remote `origin`. The command
+    /// needs no network. `quorate init --only policy` also takes the platforms and tags from your workflow.
     #[command(after_help = "\
 Example:
   quorate policy new ghcr.io/acme/app \\
@@ -157,6 +164,8 @@ Examples:
         )]
         issuer: Option<String>,
         /// For a CI job without a key: identity in its certificates
+        ///
+        /// A workflow needs `sources` in the policy, unless `--claims` is `workflow`.
         #[arg(long, value_name = "URI", env = "QUORATE_SAN", requires = "issuer")]
         san: Option<String>,
 
@@ -197,7 +206,7 @@ impl CliCommand for PolicyArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
-            PolicySubcommand::New(options) => options.create_policy(),
+            PolicySubcommand::New(options) => options.create_policy(session).await,
             PolicySubcommand::Check { file, policy, policy_ref, image, cluster, strict } => {
                 let file = select_policy_file(file.as_deref(), policy.as_deref())?;
                 let policy = policy_ref.read_policy(file, session).await?;
@@ -244,6 +253,7 @@ impl CliCommand for PolicyArgs {
                 let extended_policy =
                     files::read_policy_with_appendix(policy, &format!("\n{}", builder.to_toml()))
                         .map_err(|error| explain_refused_builder(error, policy, session))?;
+                refuse_workflow_without_sources(&extended_policy, san.as_deref(), claims.as_deref())?;
                 if extended_policy.image_rules().iter().any(|rule| rule.hear_all) {
                     session.warn(&format!(
                         "the policy has `hear_all`, so each release then needs the vote of `{name}` too, and earlier \
@@ -264,57 +274,50 @@ impl CliCommand for PolicyArgs {
 }
 
 impl NewPolicyArgs {
-    fn create_policy(&self) -> Result<CommandOutput, Error> {
-        let key_files = flatten_lists(&self.public_key);
-        refuse_missing_key_files(&key_files)?;
+    async fn create_policy(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let builders = read_builders(&flatten_lists(&self.public_key))?;
+        // The command also works without a checkout, and with a remote that shows no web address.
+        let source = detect_project_home().await.ok();
+        let git_tags = GitTagFormat::default();
 
-        let mut builders = Vec::new();
-        for file in key_files {
-            let file_name = file.file_name().unwrap_or_default().to_string_lossy();
-            let name = file_name.split('.').next().unwrap_or_default().to_owned();
-            builders.push((name, read_public_key(&file)?));
-        }
-
-        let policy = FirstPolicy {
+        let text = render_valid_policy(&FirstPolicy {
             repository: &self.repository,
             platforms: flatten_lists(&self.platform)
                 .into_iter()
                 .map(|PlatformArg(platform)| platform)
                 .collect(),
             quorum: self.quorum.unwrap_or(builders.len()),
+            source: source.as_ref(),
+            releases: ReleaseRules::for_git_tags(&git_tags),
             builders,
             transparency: self.transparency.unwrap_or_default(),
-        };
-        let text = policy.to_string();
-        Policy::parse(&text, |file| Err(format!("`{file}` is not expected"))).map_err(|error| {
-            let has_known_platforms =
-                policy.platforms.iter().all(|platform| NixSystem::for_platform(platform).is_some());
-            let hint = if has_known_platforms {
-                "give at least as many keys as `--quorum`, in files that are named after their builders"
-            } else {
-                "give `--platform` only supported platforms, such as `linux/amd64,linux/arm64`"
-            };
-            Error::invalid_request("these options do not make a valid policy").caused_by(error).hint(hint)
         })?;
 
-        let note = "each key counts as an independent operator; give builders of one organisation the same `operator`";
-        Ok(CommandOutput::success(NewPolicyReport(text)).with_notes([note.to_owned()]))
+        session.print_note(&match &source {
+            Some(source) => format!("only builds of the git tags `v*` of {} count (the remote `origin`)", source.url()),
+            None => format!(
+                "only builds of the git tags `v*` count. No remote `origin` shows their git repository, so add {SOURCES_LINE}"
+            ),
+        });
+        Ok(CommandOutput::success(NewPolicyReport(text)).with_notes([OPERATORS_NOTE.to_owned()]))
     }
 }
 
-/// Fails with the commands that create the missing files.
-fn refuse_missing_key_files(files: &[PathBuf]) -> Result<(), Error> {
-    let missing = files.iter().filter_map(|file| Some((file, format_public_key_commands(file)?)));
-    let (names, commands): (Vec<String>, Vec<String>) =
-        missing.map(|(file, command)| (format!("`{}`", format_path(file)), command)).unzip();
-    if names.is_empty() {
-        return Ok(());
+/// Each project that calls a shared workflow gets certificates with its `san`. Only `sources` tells these projects apart.
+fn refuse_workflow_without_sources(
+    policy: &Policy,
+    san: Option<&str>,
+    claims: Option<&str>,
+) -> Result<(), Error> {
+    let is_workflow = san.is_some_and(|san| san.starts_with("https://")) && claims != Some("workflow");
+    if is_workflow && policy.image_rules().iter().any(|rule| rule.sources.is_empty()) {
+        return Err(Error::invalid_request(
+            "`--san` names a workflow, but an `[[image]]` of the policy has no `sources`",
+        )
+        .caused_by("if the workflow is shared, each project that calls it could vote")
+        .hint(format!("first add {SOURCES_LINE}")));
     }
-
-    Err(Error::invalid_request(format!("there is no file {}", names.join(" or "))).hint(format!(
-        "each builder creates its own key, and keeps the private file out of git:\n{}",
-        commands.join("\n")
-    )))
+    Ok(())
 }
 
 /// The file of `policy check`. The argument also has the value of `QUORATE_POLICY`, which the option overrides.

@@ -1,4 +1,4 @@
-//! The policy that `quorate policy new` prints: one repository, and builders with keys.
+//! The policy of `policy new` and `init --only policy`: one repository, and builders with keys.
 
 use std::fmt;
 
@@ -6,13 +6,17 @@ use quorate_types::oci::{Platform, Repository};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
 
-use crate::tag_rules::{format_latest_rule, format_version_rules};
+use crate::ForgeRepository;
+use crate::tag_rules::{ReleaseRules, format_sources_line};
 
-/// A policy without a forge. It is displayed as TOML.
+/// A policy for a project that has its own jobs. It is displayed as TOML.
 pub struct FirstPolicy<'a> {
     pub repository: &'a Repository,
     pub platforms: Vec<Platform>,
     pub quorum: usize,
+    /// The git repository, if it is known.
+    pub source: Option<&'a ForgeRepository>,
+    pub releases: ReleaseRules<'a>,
     /// The name of each builder, which is also its operator, and its key.
     pub builders: Vec<(String, PublicKey)>,
     pub transparency: TransparencyLevel,
@@ -29,13 +33,8 @@ impl fmt::Display for FirstPolicy<'_> {
             "[[image]]\nrepository = \"{repository}\"\nplatforms = {platforms:?}\nquorum = {quorum}"
         )?;
         writeln!(f, "agree = \"image\" # builders must agree on the image; their archives may differ")?;
-        // Without a checkout, the form of the git tags is not known.
-        write!(
-            f,
-            "\n{}{}",
-            format_version_rules("v1.4.2", "", ""),
-            format_latest_rule("latest", "refs/tags/*")
-        )?;
+        let sources = self.source.map(format_sources_line).unwrap_or_default();
+        write!(f, "{sources}{}\n{}", self.releases.format_ref_lines(), self.releases.format_tag_rules())?;
 
         for (name, key) in &self.builders {
             writeln!(f, "\n[[builder]]\nname = {name:?}\noperator = {name:?}")?;

@@ -50,6 +50,7 @@ pub use release_branch::ReleaseBranch;
 pub use release_tags::GitTagFormat;
 pub use secrets::CiSecret;
 pub use tag_options::{GitTagPattern, ImageTagPrefix};
+pub use tag_rules::ReleaseRules;
 pub use variant::ImageVariant;
 pub use workflow::list_required_secrets;
 

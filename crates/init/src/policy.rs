@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::tag_rules::{format_latest_rule, format_version_rules};
+use crate::tag_rules::format_sources_line;
 use crate::workflow::{COPIED_IMAGES_WORKFLOW_PATH, IMAGES_WORKFLOW_PATH};
 use crate::{Forge, POLICY_PATH, ProjectSettings};
 
@@ -51,15 +51,12 @@ operator = "{operator}"
 repository = "{image}"
 platforms = {platforms:?}
 quorum = {quorum}{warning}
-sources = ["{source}"] # with the same upper and lower case as on the forge
-targets = ["{target}"] # the `--target` of the votes
-refs = {refs:?} # votes that name another branch or git tag do not count
-{git_tags}"#,
+{sources}targets = ["{target}"] # the `--target` of the votes
+{refs}"#,
             image = self.image,
-            source = self.repository.source_uri(),
+            sources = format_sources_line(&self.repository),
             target = self.package.as_str(),
-            refs = self.list_release_refs(),
-            git_tags = self.git_tags.policy_line(),
+            refs = self.to_release_rules().format_ref_lines(),
         );
         if self.build.is_some() {
             rule.push_str(
@@ -67,23 +64,7 @@ refs = {refs:?} # votes that name another branch or git tag do not count
             );
         }
 
-        rule + "\n" + &self.generate_tag_rules()
-    }
-
-    fn generate_tag_rules(&self) -> String {
-        let version_rules = if self.releases_git_tags() {
-            format_version_rules(
-                &self.git_tags.format_tag("1.4.2"),
-                &self.image_tag_prefix,
-                &self.variant_suffix(),
-            )
-        } else {
-            String::new()
-        };
-
-        let followed =
-            self.branch.as_ref().map_or_else(|| self.git_tags.refs_pattern(), crate::ReleaseBranch::git_ref);
-        version_rules + &format_latest_rule(&self.latest_tag, &followed)
+        rule + "\n" + &self.to_release_rules().format_tag_rules()
     }
 
     /// The operator of the builder.
@@ -145,7 +126,8 @@ refs = {refs:?} # votes that name another branch or git tag do not count
             _ => "/.gitlab-ci.yml",
         };
 
-        self.list_release_refs()
+        self.to_release_rules()
+            .list_refs()
             .iter()
             .map(|refs| format!("{}/{file}@{refs}", self.repository.url()))
             .collect()

@@ -1,12 +1,13 @@
 //! The settings of a project, from which its policy and its jobs are generated.
 
 use quorate_types::nix::Installable;
-use quorate_types::oci::{NixSystem, Reference, Repository, Tag};
+use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 
 use crate::forge::GITHUB_SYSTEMS;
+use crate::tag_rules::{ReleaseRules, keep_valid_prefix};
 use crate::{
     FlakeOutputs, FlakePackage, Forge, ForgeRepository, GitTagFormat, ImageVariant, ReleaseBranch,
     WorkflowSource,
@@ -214,10 +215,14 @@ impl ProjectSettings {
         self.git_tags.release_event_types().filter(|_| self.releases_git_tags())
     }
 
-    /// The patterns of the refs that are released.
-    pub(crate) fn list_release_refs(&self) -> Vec<String> {
-        let git_tags = self.releases_git_tags().then(|| self.git_tags.refs_pattern());
-        self.branch.iter().map(ReleaseBranch::git_ref).chain(git_tags).collect()
+    pub(crate) fn to_release_rules(&self) -> ReleaseRules<'_> {
+        ReleaseRules {
+            git_tags: &self.git_tags,
+            branch: self.branch(),
+            image_tag_prefix: &self.image_tag_prefix,
+            variant: self.variant(),
+            latest_tag: &self.latest_tag,
+        }
     }
 
     /// The refs that are released, as a phrase.
@@ -279,8 +284,7 @@ impl ProjectSettings {
 
     /// Sets the text before the version in the tags of the image. It is ignored if it is not the start of a tag.
     pub fn with_image_tag_prefix(self, prefix: &str) -> Self {
-        let is_valid = format!("{prefix}1").parse::<Tag>().is_ok();
-        Self { image_tag_prefix: if is_valid { prefix.to_owned() } else { String::new() }, ..self }
+        Self { image_tag_prefix: keep_valid_prefix(prefix).to_owned(), ..self }
     }
 
     /// The tag of the image for a version.

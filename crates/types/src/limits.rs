@@ -37,7 +37,7 @@ limits! {
     MAX_LISTED_TAGS: usize = 100_000, "tags of a repository, for `promote` and `status`";
     MAX_OFFERED_VERSIONS: usize = 20, "versions that `publish` offers without `--all`";
     MAX_STATUS_RELEASES: usize = 20, "released images that `status` reads without `--all`";
-    MAX_STATUS_CANDIDATES: usize = 50, "candidates that `status` reads without `--all`";
+    MAX_STATUS_CANDIDATES: usize = 50, "candidates whose votes `status` reads without `--all`";
     MAX_STATUS_TAGS: usize = 5_000, "tags that `status` resolves without `--all`";
     /// It applies if the repository has candidate tags, and more images than `MAX_STATUS_CANDIDATES` without a release tag.
     MAX_STATUS_OTHER_IMAGES: usize = 200, "images under other tags that `status` searches for votes without `--all`";

@@ -20,6 +20,7 @@ use quorate_report::init::{ForgeChanges, InitCommand};
 use quorate_types::error::Error;
 use quorate_types::nix::Installables;
 use quorate_types::oci::{Reference, Repository};
+use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
 
 use self::part::InitPart;
@@ -31,11 +32,12 @@ use super::help::{HelpPage, NETWORK_OPTIONS};
 use super::option_files::{format_path, read_public_key};
 use super::session::CommandSession;
 use super::value_parsers::{
-    PlatformArg, SeparatedList, flatten_lists, parse_image_name, transparency_parser,
+    PATH_SEPARATORS, PlatformArg, SeparatedList, flatten_lists, list_parser, parse_image_name, parse_path,
+    transparency_parser,
 };
 use crate::ops::init::{
-    DetectedProject, ForgeApi, InitPlan, InitRequest, PrivateSigstore, ProgramOrigin, detect_project_home,
-    find_checkout, require_files_absent,
+    DetectedProject, ForgeApi, InitPlan, InitRequest, InitScope, PrivateSigstore, ProgramOrigin,
+    detect_project_home, find_checkout, require_files_absent,
 };
 
 /// Seconds to wait for the API of the forge.
@@ -108,8 +110,10 @@ pub(super) struct InitArgs {
     #[arg(long, value_name = "REPOSITORY", env = "QUORATE_PIECES")]
     pieces: Option<PiecesArg>,
     /// Public key of the CI jobs [default: none on github.com and gitlab.com, or else a new key]
-    #[arg(long, value_name = "FILE", env = "QUORATE_INIT_PUBLIC_KEY")]
-    public_key: Option<PathBuf>,
+    ///
+    /// With `--only policy`: the key of a builder, which gets the name of the file. Repeat it for each builder.
+    #[arg(long, value_name = "FILE", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_INIT_PUBLIC_KEY")]
+    public_key: Vec<SeparatedList<PathBuf>>,
     /// On Forgejo and Gitea: variable with `user:password` of an owner
     ///
     /// With it, `init` stores the secrets and protects the git tags.
@@ -127,11 +131,12 @@ pub(super) struct InitArgs {
     /// With `timestamp` and `none`, the jobs sign with a key, and no log gets their votes.
     #[arg(long, value_name = "LEVEL", value_parser = transparency_parser(), env = "QUORATE_TRANSPARENCY")]
     transparency: Option<TransparencyLevel>,
-    /// Write only this part, also if a policy exists
+    /// Write only this part
     ///
+    /// `policy` is for a project that keeps its jobs. It requires the vote of each `--public-key`; an existing policy stays.
     /// `build-image` is the script for a Dockerfile, with the settings of your build job; an existing script stays.
-    /// `actions` replaces the copies of the actions and workflows of quorate with those of this version. The policy, the
-    /// keys and your jobs do not change.
+    /// `actions` replaces the copies of the actions and workflows of quorate with those of this version. Your keys and your
+    /// jobs never change.
     #[arg(long, value_name = "PART", env = "QUORATE_INIT_ONLY")]
     only: Option<InitPart>,
     /// Do not look for the tag `latest` in the registry
@@ -169,6 +174,7 @@ impl CliCommand for InitArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match self.only {
+            Some(InitPart::Policy) => self.write_policy(session).await,
             Some(InitPart::BuildImage) => self.write_script(session).await,
             Some(InitPart::Actions) => self.write_copies().await,
             None => self.write_project(session).await,
@@ -181,7 +187,7 @@ impl InitArgs {
         let detected = self.detect_project(session).await?;
         let columns = session.printer.message_columns().unwrap_or(usize::MAX);
         let old_jobs = detected.old_jobs.select_release_jobs(self.image.as_ref());
-        if let Some(note) = report::render_kept_build_note(&old_jobs, columns)
+        if let Some(note) = report::render_kept_build_note(&detected.old_jobs, &old_jobs, columns)
             && !detected.checkout.top.join(POLICY_PATH).exists()
         {
             session.printer.print_message(&note);
@@ -285,7 +291,7 @@ impl InitArgs {
                 self.image_tags.as_ref().map(|prefix| format!("{}{{version}}", prefix.as_str())),
             )
             .with_values("--pieces", &self.pieces)
-            .with_values("--public-key", self.public_key.as_deref().map(format_path))
+            .with_values("--public-key", flatten_lists(&self.public_key).iter().map(|file| format_path(file)))
             .with_values("--job-image", &self.job_image)
             .with_values("--transparency", self.transparency.map(TransparencyLevel::as_str))
     }
@@ -302,15 +308,26 @@ impl InitArgs {
             variant: self.variant.clone(),
             command: self.to_command(),
             workflow_source: None,
-            public_key: self.public_key.as_deref().map(read_public_key).transpose()?,
+            public_key: None,
             job_image: self.job_image.clone(),
             transparency: self.transparency,
             branch: self.branch.clone(),
             git_tags: self.git_tags.clone(),
             image_tag_prefix: self.image_tags.clone(),
             earlier: None,
-            is_only_script: false,
+            scope: InitScope::Project,
         })
+    }
+
+    fn read_key_of_jobs(&self) -> Result<Option<PublicKey>, Error> {
+        match flatten_lists(&self.public_key).as_slice() {
+            [] => Ok(None),
+            [file] => read_public_key(file).map(Some),
+            _ => Err(Error::invalid_request("`--public-key` names several keys, but the new jobs are one builder").hint(
+                "name only the key of the jobs, and add further builders with `quorate policy add-builder`. If you keep your \
+                 own jobs, add `--only policy`",
+            )),
+        }
     }
 
     /// The forge and the options, for a new project or a further image.
@@ -319,7 +336,7 @@ impl InitArgs {
         detected: &DetectedProject,
         session: &CommandSession,
     ) -> Result<(Forge, InitRequest), Error> {
-        let mut request = self.to_request()?;
+        let mut request = InitRequest { public_key: self.read_key_of_jobs()?, ..self.to_request()? };
         let mut prompt = TerminalPrompt::new(session.printer);
         let forge = match self.forge.or_else(|| detected.forge()) {
             Some(forge) => forge,

@@ -3,29 +3,88 @@
 use std::path::PathBuf;
 
 use clap::ValueEnum;
-use quorate_init::{BUILD_SCRIPT, Forge, GeneratedFile};
-use quorate_report::init::{InitReport, InitRun, render_file_previews, render_script_advice};
+use quorate_init::first_policy::FirstPolicy;
+use quorate_init::{BUILD_SCRIPT, Forge, GeneratedFile, POLICY_PATH};
+use quorate_report::init::{
+    InitReport, InitRun, render_file_previews, render_policy_advice, render_script_advice,
+};
 use quorate_system::ci::git;
 use quorate_types::error::Error;
 
 use super::InitArgs;
 use super::review::{Proposal, SettingsReview};
 use crate::cli::command::CommandOutput;
+use crate::cli::first_policy::{read_builders, render_valid_policy};
 use crate::cli::session::CommandSession;
+use crate::cli::value_parsers::flatten_lists;
 use crate::ops::init::new_files::create_all_or_none;
 use crate::ops::init::{
-    DetectedProject, FreshCopies, PrivateSigstore, detect_forge, find_checkout, list_forges_with_copies,
-    require_files_absent,
+    DetectedProject, FreshCopies, InitRequest, InitScope, PrivateSigstore, detect_forge, find_checkout,
+    list_forges_with_copies, require_files_absent,
 };
 
-/// A part that `init` can write for a project with a policy.
+/// A part that `init` can write without the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum InitPart {
+    Policy,
     BuildImage,
     Actions,
 }
 
 impl InitArgs {
+    pub(super) async fn write_policy(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let checkout = find_checkout().await?;
+        if !self.dry_run {
+            require_files_absent(&checkout.top, &[POLICY_PATH])?;
+        }
+        let builders = read_builders(&flatten_lists(&self.public_key))?;
+        if builders.is_empty() {
+            return Err(Error::invalid_request("`--only policy` needs the public key of each builder").hint(
+                "create a key with `quorate key generate ../github.key`, and add `--public-key ../github.key.pub`",
+            ));
+        }
+
+        let detected =
+            DetectedProject::find(checkout, self.find_home().await?, PrivateSigstore::default()).await;
+        // An unknown forge is read like Gitea, whose workflows have the form of GitHub's.
+        let forge = self.forge.or_else(|| detected.forge()).unwrap_or(Forge::Gitea);
+        let command = self.to_command().with_values("--only", ["policy"]);
+        let request = InitRequest { scope: InitScope::Policy, command, ..self.to_request()? };
+        let review = SettingsReview { session, detected: &detected, forge, is_offline: self.offline };
+        let Proposal { request, settings, rows, is_reviewed } = review.settle(request).await?;
+
+        let policy = FirstPolicy {
+            repository: &settings.image.value,
+            platforms: settings.list_platforms(),
+            quorum: builders.len(),
+            source: Some(&detected.home),
+            releases: settings.to_release_rules(&request),
+            builders,
+            transparency: self.transparency.unwrap_or_default(),
+        };
+        let files = vec![GeneratedFile { path: POLICY_PATH.to_owned(), text: render_valid_policy(&policy)? }];
+        if self.dry_run {
+            session.printer.print_message(&render_file_previews(&files));
+        } else {
+            create_all_or_none(&detected.checkout.top, &files)?;
+        }
+
+        let run = InitRun {
+            command: &request.command,
+            build: &settings.build.value,
+            checkout_root: &detected.checkout.top,
+            written_files: &[],
+            has_reviewed_settings: is_reviewed,
+        };
+        let jobs = detected
+            .old_jobs
+            .select_release_jobs(Some(policy.repository))
+            .with_variant(request.variant.as_ref());
+        let columns = session.printer.message_columns().unwrap_or(usize::MAX);
+        let advice = render_policy_advice(&run, &rows, &policy, &jobs, columns);
+        Ok(self.report_part(detected.checkout.top.clone(), files, advice).await)
+    }
+
     pub(super) async fn write_script(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let checkout = find_checkout().await?;
         if !self.dry_run {

@@ -16,7 +16,9 @@ use super::prompt::{
 };
 use crate::cli::session::CommandSession;
 use crate::cli::value_parsers::{PlatformArg, flatten_lists, parse_image_name};
-use crate::ops::init::{DetectedProject, InitPlan, InitRequest, InitSettings, is_named_like_dockerfile};
+use crate::ops::init::{
+    DetectedProject, InitPlan, InitRequest, InitScope, InitSettings, is_named_like_dockerfile,
+};
 
 /// Seconds to wait for the registry.
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
@@ -135,7 +137,7 @@ impl SettingsReview<'_> {
         }
 
         let next = self.propose(request, Some(proposal)).await?;
-        if !next.request.is_only_script && next.list_values().eq(proposal.list_values()) {
+        if next.request.scope == InitScope::Project && next.list_values().eq(proposal.list_values()) {
             InitPlan::check_settings(&next.request, self.forge, self.detected, &next.settings)?;
         }
         Ok(next)

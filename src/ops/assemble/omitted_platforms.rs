@@ -36,8 +36,8 @@ impl OmittedPlatforms {
                 omitted.notes.push(text);
             } else {
                 omitted.warnings.push(format!(
-                    "{text}. `promote` refuses such a release: push that image, and assemble again. While you maintain \
-                     older versions without it, move it from `since` to `optional`"
+                    "{text}. If this release is not older, `promote` refuses it: push that image, and assemble again. While you \
+                     maintain older versions without it, move it from `since` to `optional`"
                 ));
             }
         }

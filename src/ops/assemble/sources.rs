@@ -18,7 +18,8 @@ pub(in crate::ops) const MAX_SOURCE_IMAGES: usize = 64;
 /// The hint for a file that names a missing image.
 const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository (`push: true`). With buildah or \
     podman, take the digest from `push --digestfile`: the local digest differs. If the file belongs to another image, keep the \
-    files of each image separate: with actions/download-artifact, `pattern: digests-app-*` selects the files of one image";
+    files of each image separate: with actions/download-artifact, give each image a `pattern` that matches no other, such as \
+    `app.digests-*`";
 
 /// The content of one or more sources.
 #[derive(Default)]

@@ -8,14 +8,14 @@ use quorate_types::error::Error;
 
 use super::detect::DetectedProject;
 use super::earlier_setup::EarlierPolicy;
-use super::request::InitRequest;
+use super::request::{InitRequest, InitScope};
 use super::search::read_checkout_file;
 use super::settings::InitSettings;
 
 impl InitRequest {
     /// Limits the request to the script. If the old jobs push several images, the policy selects the build.
     pub(crate) fn limit_to_script(&mut self, detected: &DetectedProject) -> Result<(), Error> {
-        self.is_only_script = true;
+        self.scope = InitScope::Script;
         if self.image.is_none() {
             let policy = EarlierPolicy::read(&detected.checkout.top)?;
             self.image = policy.and_then(|policy| policy.find_first_repository());

@@ -23,6 +23,6 @@ pub(crate) use self::pieces::{ProgramOrigin, pin_published_workflows};
 pub(crate) use self::plan::InitPlan;
 pub(crate) use self::plan::require_files_absent;
 pub(crate) use self::private_sigstore::PrivateSigstore;
-pub(crate) use self::request::{InitRequest, MissingValue};
+pub(crate) use self::request::{InitRequest, InitScope, MissingValue};
 pub(crate) use self::search::{detect_forge, is_named_like_dockerfile};
 pub(crate) use self::settings::InitSettings;

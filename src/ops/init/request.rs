@@ -35,8 +35,16 @@ pub(crate) struct InitRequest {
     pub(crate) command: InitCommand,
     /// Set if the image is added to an existing policy.
     pub(crate) earlier: Option<EarlierSetup>,
-    /// Whether `init` only writes the build script, and no jobs.
-    pub(crate) is_only_script: bool,
+    pub(crate) scope: InitScope,
+}
+
+/// The files that a run writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum InitScope {
+    /// The policy, the jobs, and the build script.
+    Project,
+    Script,
+    Policy,
 }
 
 /// A value that the user must give.
@@ -76,9 +84,11 @@ impl InitRequest {
             missing.push(MissingValue::Build(unclear));
         }
 
-        if self.is_only_script {
-            missing.retain(|value| matches!(value, MissingValue::Image | MissingValue::Build(_)));
-        }
+        missing.retain(|value| match self.scope {
+            InitScope::Project => true,
+            InitScope::Script => matches!(value, MissingValue::Image | MissingValue::Build(_)),
+            InitScope::Policy => *value == MissingValue::Image,
+        });
         missing
     }
 
@@ -128,7 +138,7 @@ impl InitRequest {
         let read_file = |path: &str| {
             search::read_checkout_file(top, path)
                 .ok()
-                .filter(|_| !self.is_only_script || path != BUILD_SCRIPT)
+                .filter(|_| self.scope != InitScope::Script || path != BUILD_SCRIPT)
         };
         let is_old_dockerfile = |value: &str| {
             jobs.builds().any(

@@ -3,7 +3,7 @@
 use quorate_clients::registry::{Access, Registry};
 use quorate_init::{
     BuildMethod, DerivedSetting, DockerfileBuild, ExistingReleaseJobs, FlakeOutputs, Forge, GitTagFormat,
-    LatestTagState, ProjectError, ReleaseBranch, SettingOption, SettingSource,
+    LatestTagState, ProjectError, ReleaseBranch, ReleaseRules, SettingOption, SettingSource,
 };
 use quorate_report::init::DerivedSettingRow;
 use quorate_types::error::Error;
@@ -11,7 +11,7 @@ use quorate_types::oci::{ImageIndex, NixSystem, Platform, Repository};
 use quorate_types::text::to_printable_line;
 
 use super::detect::DetectedProject;
-use super::request::InitRequest;
+use super::request::{InitRequest, InitScope};
 use super::search::{find_old_jobs, read_checkout_file};
 
 /// The settings that `init` derives, unless the user gives them.
@@ -43,10 +43,17 @@ impl InitSettings {
         let image = request
             .choose_image(forge, detected)
             .ok_or_else(|| Error::invalid_request("`--image` is missing"))?;
-        let mut build = request.choose_build(Some(&image.value), detected).map_err(|unclear| {
-            Error::invalid_request("`--build` or `--package` is missing")
-                .hint(unclear.finding.unwrap_or_default())
-        })?;
+        let mut build = match request.choose_build(Some(&image.value), detected) {
+            Ok(build) => build,
+            // A policy does not state the build. A known build only helps to find the platforms.
+            Err(_) if request.scope == InitScope::Policy => {
+                DerivedSetting::assumed(BuildMethod::Command(String::new()), "the project's own jobs")
+            }
+            Err(unclear) => {
+                let error = Error::invalid_request("`--build` or `--package` is missing");
+                return Err(error.hint(unclear.finding.unwrap_or_default()));
+            }
+        };
 
         let jobs =
             detected.old_jobs.select_release_jobs(Some(&image.value)).with_variant(request.variant.as_ref());
@@ -124,8 +131,9 @@ impl InitSettings {
         request: &InitRequest,
         detected: &DetectedProject,
     ) -> Vec<DerivedSettingRow> {
-        let mut rows = vec![self.to_build_row(request), self.to_releases_row()];
-        if !request.is_only_script {
+        let build = (request.scope != InitScope::Policy).then(|| self.to_build_row(request));
+        let mut rows: Vec<_> = build.into_iter().chain([self.to_releases_row()]).collect();
+        if request.scope != InitScope::Script {
             let image = DerivedSettingRow {
                 name: "image",
                 derived: self.image.with_value(self.image.value.to_string()),
@@ -207,9 +215,22 @@ impl InitSettings {
         row(derived, vec![(SettingOption::ImageTags, format!("{prefix}{{version}}"))])
     }
 
+    pub(crate) fn to_release_rules<'a>(&'a self, request: &'a InitRequest) -> ReleaseRules<'a> {
+        ReleaseRules {
+            git_tags: &self.git_tags,
+            branch: self.branch.value.as_ref(),
+            image_tag_prefix: &self.image_tag_prefix.value,
+            variant: request.variant.as_ref(),
+            latest_tag: &self.latest_tag,
+        }
+    }
+
+    pub(crate) fn list_platforms(&self) -> Vec<Platform> {
+        self.systems.value.iter().map(NixSystem::platform).collect()
+    }
+
     fn join_platforms(&self) -> String {
-        let platforms: Vec<Platform> = self.systems.value.iter().map(NixSystem::platform).collect();
-        platforms.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+        self.list_platforms().iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
     }
 
     /// The error for settings that no workflow supports. It names the source and the option of the setting.

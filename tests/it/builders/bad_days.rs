@@ -36,8 +36,7 @@ impl Project {
         project
             .run("quorate policy new ghcr.io/acme/app --platform amd64 --public-key github.key.pub,basement.key.pub > quorate.toml")
             .exits(0);
-        let rule =
-            format!("quorum = 2\nsources = [\"{SOURCE}\"]\ntargets = [\"image\"]\nrefs = [\"refs/tags/*\"]");
+        let rule = format!("quorum = 2\nsources = [\"{SOURCE}\"]\ntargets = [\"image\"]");
         project.upstream.env.edit_policy("quorum = 2", &rule);
         project
     }

@@ -251,6 +251,7 @@ fn the_arguments_are_those_of_the_build_that_pushes_a_release() {
 #[test]
 fn a_push_after_several_builds_belongs_to_the_build_that_has_named_its_image() {
     const IMAGE: &str = "ghcr.io/acme/app:$GITHUB_REF_NAME";
+    const COMPUTED: &str = "ghcr.io/acme/app:${{ steps.version.outputs.tag }}";
     let build =
         |channel: &str, name: &str| format!("- run: docker build --build-arg CHANNEL={channel} -t {name} .");
     let action = |channel: &str, name: &str| {
@@ -269,7 +270,9 @@ fn a_push_after_several_builds_belongs_to_the_build_that_has_named_its_image() {
         [action("test", "app:test"), action("stable", IMAGE), push.clone()],
         [build("stable", "app"), build("test", "app:test"), tag_and_push.clone()],
         [build("test", "app:test"), build("stable", "app"), tag_and_push],
-        [build("stable", IMAGE), build("test", "app:test"), push_all],
+        [build("stable", IMAGE), build("test", "app:test"), push_all.clone()],
+        [build("test", "app:test"), build("stable", IMAGE), push_all],
+        [build("test", "app:test"), build("stable", COMPUTED), format!("- run: docker push {COMPUTED}")],
         [build("stable", IMAGE), push, build("test", "app:test")],
     ] {
         let checkout = project(&workflow_with(&steps.join("\n")));
@@ -473,6 +476,23 @@ fn a_project_with_a_docker_build_learns_first_that_it_can_keep_it() {
     for steps in [UNREADABLE.to_owned(), format!("{UNREADABLE}\n{READABLE}")] {
         let run = project(&workflow_with(&steps)).run(&["init"]).exits(0);
         assert!(!run.stderr.contains("merge-job"), "{}", run.stderr);
+    }
+}
+
+#[test]
+fn a_project_with_nix2container_learns_of_its_own_guide() {
+    let merge = "  merge:\n    needs: image\n    steps:\n      - run: docker buildx imagetools create -t ghcr.io/acme/app\n";
+    let build =
+        workflow_with("- run: nix run .#image.copyTo -- docker://ghcr.io/acme/app:$GITHUB_REF_NAME-amd64");
+    for (workflow, kept) in [
+        (build.clone() + merge, "build jobs, and change only the merge job at .github/workflows/old.yml:10"),
+        (build, "build at .github/workflows/old.yml:6, and add one job that releases it"),
+    ] {
+        let checkout =
+            project_with(&[("flake.nix", "packages.image = buildImage { };"), (OLD_WORKFLOW, &workflow)]);
+        let run = checkout.run(&["init"]).exits(0);
+        let note = format!("note: you can keep your {kept}: see docs/guides/nix2container.md ");
+        assert!(run.stderr.starts_with(&note) && !run.stderr.contains("merge-job"), "{}", run.stderr);
     }
 }
 

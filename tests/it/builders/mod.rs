@@ -5,6 +5,7 @@ mod build_settings;
 pub(crate) mod checkout;
 mod ci;
 pub(crate) mod fake_nix;
+mod first_policy;
 mod git_forms;
 mod init;
 mod init_choices;

@@ -406,7 +406,7 @@ server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 --- stderr
 note: using `server1.example/acme/app:git-1-amd64` for the platforms of the policy
 note: the index lacks the optional platform linux/riscv64
-warning: the index lacks linux/arm64, which the policy requires from the sequence 1763700000 on. `promote` refuses such a release: push that image, and assemble again. While you maintain older versions without it, move it from `since` to `optional`
+warning: the index lacks linux/arm64, which the policy requires from the sequence 1763700000 on. If this release is not older, `promote` refuses it: push that image, and assemble again. While you maintain older versions without it, move it from `since` to `optional`
 --- exit code 0
 
 "#]]);

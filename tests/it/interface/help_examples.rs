@@ -39,8 +39,9 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
     prepare("rm ../garnix.key ../garnix.key.pub; mkdir keys");
     run_examples(&user, "key generate", &[]);
     run_examples(&user, "key public", &[]);
+    prepare("git remote add origin https://github.com/acme/app");
     run_examples(&user, "policy new", &[]);
-    prepare("cp ../basement.key.pub .");
+    prepare("git remote remove origin; cp ../basement.key.pub .");
     run_examples(&user, "policy add-builder", &[]);
     prepare("quorate policy new APP --public-key ../github.key.pub,../garnix.key.pub > quorate.toml");
 

@@ -3,21 +3,30 @@
 use quorate_support::{ProgramOutput, TestEnv, run_git};
 
 #[test]
-fn a_new_key_gets_a_warning_if_git_would_add_it() {
+fn no_key_is_generated_where_git_would_add_it() {
     let env = TestEnv::start();
     run_git(env.folder(), &["init", "-q", "app"]);
-    env.write("app/.gitignore", "ignored.key\n");
+    env.write("app/.gitignore", "ignored.key\nsecrets/\n");
+    let run = |line: &str| ProgramOutput::from_command(&mut env.example_command(line));
+    run("mkdir app/keys app/secrets").exits(0);
 
-    for (line, is_added) in [
-        ("cd app; quorate key generate ci.key", true),
-        ("mkdir app/keys; quorate key generate 'app/keys/[a].key'", true),
-        ("cd app; quorate anchor key r.example/app log.key", true),
-        ("cd app; quorate key generate ignored.key", false),
-        ("cd app; quorate key generate ../outside.key", false),
+    for line in [
+        "quorate key generate 'app/keys/[a].key'",
+        "cd app; quorate key generate :ignored.key",
+        "cd app/keys; quorate key generate ../ci.key",
     ] {
-        let run = ProgramOutput::from_command(&mut env.example_command(line)).exits(0);
-        assert_eq!(run.stderr.contains("warning: `git add`"), is_added, "{line}: {}", run.stderr);
+        run(line).exits(2).fails_with("into your next commit");
     }
+    let refused = run("cd app; quorate key generate ci.key").exits(2).stderr;
+    assert_eq!(refused.lines().last(), Some("quorate key generate ../ci.key"));
+
+    for file in ["../ci.key", "ignored.key", "secrets/ci.key", ".git/ci.key"] {
+        assert_eq!(run(&format!("cd app; quorate key generate {file}")).exits(0).stderr, "", "{file}");
+    }
+    run_git(&env.path("app"), &["add", "."]);
+    assert_eq!(run_git(&env.path("app"), &["ls-files"]), ".gitignore\nignored.key.pub");
+
+    run("cd app; quorate anchor key r.example/app log.key").exits(0).notes("warning: `git add`");
 }
 
 #[test]

@@ -54,7 +54,6 @@ fn each_command_that_reads_a_policy_warns_about_it() {
 fn a_key_in_a_checkout_gets_its_warning() {
     let env = TestEnv::start();
     run_git(env.folder(), &["init", "-q"]);
-    check_quiet_run(&env, "key generate new.key", "into your next commit");
     check_quiet_run(&env, "anchor key APP log.key", "into your next commit");
 }
 

@@ -80,7 +80,12 @@ impl FirstMonth<'_, '_> {
         self.release_with_second_vote("1.7.0", &withdraw, 1).logs("CVE-2026-1234");
 
         // The release has both votes, so the policy from before the wait approves it.
-        self.verify("git-v1.7.0", 0, "version 1.7.0");
+        let of_builder = format!(
+            "quorate verify ghcr.io/acme/app:git-v1.7.0 --policy {}/quorate.toml",
+            self.builder_folder
+        );
+        assert_contains(&self.project.run_script(&of_builder).exits(0).stdout, "version 1.7.0");
+        self.verify("git-v1.7.0", 1, "CVE-2026-1234");
         self.assert_latest_is_newest();
         self.project.run_script("quorate resolve ghcr.io/acme/app:1.7.0").exits(2).notes("there is no image");
     }
@@ -115,12 +120,9 @@ impl FirstMonth<'_, '_> {
         self.project.run_script(&replace_printed(&self.create_git_tag, "v1.4.2", git_tag)).exits(0);
     }
 
-    /// Verifies a tag with the builder's copy of the policy.
     #[track_caller]
     fn verify(&self, tag: &str, code: i32, text: &str) {
-        let verify = replace_printed(&read_printed_block(self.page, "quorate verify"), "latest", tag);
-        let report = self.project.run_script(&format!("cd {}\n{verify}", self.builder_folder)).exits(code);
-        assert_contains(&report.stdout, text);
+        assert_contains(&self.project.verify_in_clone(self.page, tag).exits(code).stdout, text);
     }
 
     #[track_caller]

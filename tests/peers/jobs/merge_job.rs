@@ -73,6 +73,7 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _,
     let mut project = MergeProject::new(programs);
     project.checkout.environment =
         services.environment().map(|(name, value)| (name, value.into_string().unwrap())).into();
+    project.checkout.environment.push(("QUORATE_INIT_OFFLINE", "true".to_owned()));
     project.add_dockerfile(buildkit);
     let workflow = release_twice_with_one_vote(&mut project, &read_block("imagetools create"));
 
@@ -190,17 +191,19 @@ fn follow_guide_with_flake(
 fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     let mut project = MergeProject::new(programs);
     project.add_dockerfile(buildkit);
-    let before = read_block("imagetools create");
+    let before = replace_printed(&read_block("imagetools create"), "tags: [v*]", "tags: [web/v*]");
     for line in ["v1.3", "v1.4"] {
-        let tags = format!("{line}.0\" --tag \"$IMAGE:{line}");
+        let tags = format!("${{GITHUB_REF_NAME#web/}}\" --tag \"$IMAGE:{line}");
         project
             .release(&replace_printed(&before, "${GITHUB_REF_NAME#v}", &tags), &format!("web/{line}.0"))
             .exits(0);
     }
 
     let workflow = add_policy_and_merge_job(&mut project, &before);
-    project.edit_policy("name = \"{", "name = \"v{");
-    project.edit_policy("refs = [\"refs/tags/v*\"]\n", &read_printed_block(BRANCHES_PAGE, "git_tags = "));
+    let policy = project.read("repository/quorate.toml");
+    for line in read_printed_block(BRANCHES_PAGE, "git_tags = ").lines().chain(["name = \"v{version}\""]) {
+        assert_contains(&policy, line);
+    }
     let workflow =
         replace_printed(&replace_line(&workflow, "CANDIDATE: ", ""), "    env:\n    steps:", "    steps:");
     let workflow =
@@ -218,7 +221,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
 
     let branch_settings = read_printed_block(BRANCHES_PAGE, r#"["refs/heads/main"]"#);
     let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
-    project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), rule);
+    project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/web/v*"), rule);
     project.edit_policy(r#"["refs/tags/web/v*"]"#, r#"["refs/tags/web/v*", "refs/heads/main"]"#);
     let condition = "github.ref_type == 'tag'";
     let for_branch = format!("{condition} {}", read_code_span(BRANCHES_PAGE, "|| github.ref"));
@@ -268,8 +271,8 @@ fn release_twice_with_one_vote(project: &mut MergeProject<'_>, before: &str) -> 
 
 /// Creates the policy and its key. Returns the workflow with the new merge job.
 fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> String {
-    project.run_script(&read_block("quorate policy new")).exits(0);
-    project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_block("sources = ")));
+    let init = project.run_script(&read_block("--only policy")).exits(0);
+    assert_contains(&init.stderr, &project.fill_in_registry("image       ghcr.io/acme/app ("));
     project.checkout.secrets = vec![("BUILDER_KEY", project.read("github.key"))];
     fs::remove_file(project.checkout.path("github.key")).unwrap();
 
@@ -279,7 +282,7 @@ fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> Str
 
 /// Generates `build-image`. Returns the workflow whose build job takes its settings from that script.
 fn take_settings_from_script(project: &MergeProject<'_>, workflow: &str) -> String {
-    project.run_script(&read_block("quorate init")).exits(0);
+    project.run_script(&read_block("--only build-image")).exits(0);
     assert_contains(&project.run_script(&read_block("--settings")).exits(0).stdout, "build-args");
 
     let login = "      - uses: docker/login-action";

@@ -11,7 +11,7 @@ use quorate_support::{ProgramOutput, clean_command};
 use serde_json::json;
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
-use super::manual::{read_code_span, replace_printed};
+use super::manual::{read_code_span, read_printed_block, replace_printed};
 use crate::builds::nix::nix_variables;
 
 pub(super) const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
@@ -42,6 +42,8 @@ impl<'a> MergeProject<'a> {
             ("QUORATE_TRUSTED_ROOT", checkout.path("root.json").display().to_string()),
             ("QUORATE_REKOR_URL", checkout.env.bed.log.url()),
             ("QUORATE_TSA_URL", checkout.env.bed.tsa.url()),
+            // If `init` does not find the image of the workflow, it must not ask the real ghcr.io.
+            ("QUORATE_INIT_OFFLINE", "true".to_owned()),
         ];
 
         // The guide creates the policy and the key, and the project has none of the other files of `init`.
@@ -166,6 +168,19 @@ impl<'a> MergeProject<'a> {
         let event: Vec<&str> =
             ["push", &payload].into_iter().chain(stubs.iter().map(String::as_str)).collect();
         checkout.run_for(&event, checkout.path(WORKFLOW).to_str().unwrap())
+    }
+
+    /// Runs the deploy command of a page in a clone. The default branch of its remote is `main`, wherever the maintainer is.
+    pub(super) fn verify_in_clone(&self, page: &str, tag: &str) -> ProgramOutput {
+        let verify = replace_printed(&read_printed_block(page, "quorate verify"), "latest", tag);
+        self.run_script(&format!(
+            "rm -rf ../forge.git ../deploy
+            git clone --quiet --bare . ../forge.git
+            git -C ../forge.git symbolic-ref HEAD refs/heads/main
+            git clone --quiet ../forge.git ../deploy
+            cd ../deploy
+            {verify}"
+        ))
     }
 
     /// Runs commands in the checkout of the maintainer.

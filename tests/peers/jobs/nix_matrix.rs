@@ -136,12 +136,14 @@ fn create_project(
     }
 
     project.checkout.git(&["rm", "--quiet", "*.key.pub"]);
-    project.commit("", "v1.4.1");
+    let workflow = read_block("jobs:");
+    let (build_jobs, _) = workflow.split_once("  merge:\n").unwrap();
+    project.commit(build_jobs, "v1.4.1");
     let release = "git tag v1.4.1
         image=ghcr.io/acme/app
         nix run --system x86_64-linux .#image.copyTo -- docker://$image:git-v1.4.1-amd64
         nix run --system aarch64-linux .#image.copyTo -- docker://$image:git-v1.4.1-arm64
-        docker buildx imagetools create --tag $image:1.4.1 --tag $image:latest $image:git-v1.4.1-amd64 $image:git-v1.4.1-arm64";
+        docker buildx imagetools create --tag $image:1.4.1 --tag $image:1.4 --tag $image:latest $image:git-v1.4.1-amd64 $image:git-v1.4.1-arm64";
     project.run_script(release).exits(0);
     project
 }
@@ -153,8 +155,9 @@ fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
     fs::remove_file(project.checkout.path("github.key")).unwrap();
     project.run_script(&format!("cd ..\n{}", read_block("generate ../basement.key"))).exits(0);
 
-    project.checkout.env.write("repository/quorate.toml", project.fill_in_registry(&read_block("[[image]]")));
-    project.run_script("cp ../basement.key.pub .; cp quorate.toml *.pub ../app").exits(0);
+    let settings = project.run_script(&read_block("--only policy")).exits(0).stderr;
+    assert_output_is_shown(&project.fill_in_registry(&read_block("settings of the policy")), &settings);
+    project.run_script("cp quorate.toml ../app").exits(0);
     project.create_signing_key("app");
     project.write_builder_script("app", &read_block("exec quorate rebuild"), &project.read_time(PAGE));
     let first_round = format!("cd ../app\n{}", replace_printed(&read_block("--every"), " --every 10m", ""));
@@ -183,15 +186,13 @@ fn rebuild_once(project: &MergeProject<'_>, git_tag: &str) -> ProgramOutput {
     ))
 }
 
-/// Verifies a tag with a copy of the policy.
 fn verify(project: &MergeProject<'_>, tag: &str) -> ProgramOutput {
-    project
-        .run_script(&format!("cd ../app\n{}", replace_printed(&read_block("quorate verify"), "latest", tag)))
+    project.verify_in_clone(PAGE, tag)
 }
 
 /// Asserts that `candidate` is released as 1.4.2, with the images of both suffixed tags.
 fn assert_released(project: &MergeProject<'_>, candidate: &str) {
-    for tag in ["1.4.2", "latest"] {
+    for tag in ["1.4.2", "1.4", "latest"] {
         assert_eq!(project.tag_digest(tag), project.tag_digest(candidate), "{tag}");
     }
     let index = project.run_script("docker buildx imagetools inspect --raw ghcr.io/acme/app:latest").exits(0);

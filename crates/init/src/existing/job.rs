@@ -1,6 +1,6 @@
 //! What one CI job builds and pushes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_diagnosis::shell::ShellWord;
 use quorate_types::oci::reference::add_default_registry;
@@ -170,6 +170,8 @@ pub(super) struct CiJobReader<'a> {
     pub(super) planned_pushes: Vec<ImagePush>,
     /// The names that builds have given their images, each with the line of its build.
     built_images: BTreeMap<String, FileLine>,
+    /// The repositories in these names, also in those whose tag is unknown, each with the lines of its builds.
+    built_repositories: BTreeMap<String, BTreeSet<FileLine>>,
     /// The step that is being read.
     pub(super) step: OldStep,
     pub(super) job: CiImageJob,
@@ -188,6 +190,7 @@ impl<'a> CiJobReader<'a> {
             publishing_step: None,
             planned_pushes: Vec::new(),
             built_images: BTreeMap::new(),
+            built_repositories: BTreeMap::new(),
             step: OldStep::default(),
             job,
         }
@@ -254,10 +257,19 @@ impl<'a> CiJobReader<'a> {
                     metadata_line: name
                         .rsplit_once(METADATA_ACTION_TAG)
                         .and_then(|(_, line)| line.parse().ok()),
-                    build_line: self.built_images.get(&add_default_tag(image)).cloned(),
+                    build_line: self.find_build_of(image).cloned(),
                 });
             }
         }
+    }
+
+    /// The build that has given its image this name, or else the only build that has named this repository.
+    fn find_build_of(&self, image: &str) -> Option<&FileLine> {
+        let in_repository = || {
+            let lines = self.built_repositories.get(remove_tag(image))?;
+            lines.first().filter(|_| lines.len() == 1)
+        };
+        self.built_images.get(&add_default_tag(image)).or_else(in_repository)
     }
 
     /// Records the names that the last build gives its image.
@@ -280,6 +292,10 @@ impl<'a> CiJobReader<'a> {
     /// Two names that are partly unknown may differ, so they identify no build.
     fn name_built_image(&mut self, names: &str, build_line: &FileLine) {
         for name in self.variables.expand_list(names) {
+            let repository = remove_tag(&name);
+            if !repository.contains(UNKNOWN_TEXT) && self.built_repositories.len() < MAX_FINDINGS {
+                self.built_repositories.entry(repository.to_owned()).or_default().insert(build_line.clone());
+            }
             if !name.contains(UNKNOWN_TEXT) && self.built_images.len() < MAX_FINDINGS {
                 self.built_images.insert(add_default_tag(&name), build_line.clone());
             }
@@ -402,6 +418,10 @@ impl<'a> CiJobReader<'a> {
 fn add_default_tag(image: &str) -> String {
     let has_tag = image.rsplit('/').next().is_some_and(|name| name.contains(':'));
     if has_tag { image.to_owned() } else { format!("{image}:latest") }
+}
+
+fn remove_tag(image: &str) -> &str {
+    image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |(repository, _)| repository)
 }
 
 /// Parses a repository as docker does: `acme/app` is on Docker Hub.

@@ -1,7 +1,8 @@
 //! The steps of `init` about the old jobs: the push to delete, and the parts that the new jobs do not have.
 
 use quorate_init::{
-    BuildChoice, ExistingReleaseJobs, Forge, ImageVariant, LatestTagState, POLICY_PATH, PushingLineKind,
+    BuildChoice, ExistingBuild, ExistingCiJobs, ExistingReleaseJobs, Forge, ImageVariant, LatestTagState,
+    POLICY_PATH, PushingLineKind,
 };
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 
@@ -17,15 +18,32 @@ const MAX_OTHER_BUILDS: usize = 5;
 const MAX_AWAITED_JOBS: usize = 10;
 
 /// The note that precedes all other output, if the project can keep its build: in a matrix with a merge job, or in one job.
-pub fn render_kept_build_note(jobs: &ExistingReleaseJobs<'_>, columns: usize) -> Option<String> {
-    let way = match jobs.find_merge_job() {
-        Some(line) => format!("build jobs, and change only the merge job at {line}"),
-        None => format!("build at {}, and add one job that releases it", jobs.find_pushed_docker_build()?),
+pub fn render_kept_build_note(
+    all_jobs: &ExistingCiJobs,
+    jobs: &ExistingReleaseJobs<'_>,
+    columns: usize,
+) -> Option<String> {
+    let builds_flake = jobs.builds().any(|(_, build)| {
+        matches!(
+            build,
+            ExistingBuild::Flake(_) | ExistingBuild::FlakeAttribute(_) | ExistingBuild::OtherFlake(_)
+        )
+    });
+    let builds_dockerfile = jobs.builds().any(|(_, build)| matches!(build, ExistingBuild::Dockerfile(_)));
+    let is_nix = builds_flake && !builds_dockerfile;
+    // The guides are for workflows, which GitLab does not have.
+    let find_nix2container =
+        || all_jobs.find_line(&[".copyTo"]).filter(|line| line.path.contains("/workflows/"));
+
+    let way = if let Some(line) = jobs.find_merge_job() {
+        format!("build jobs, and change only the merge job at {line}")
+    } else {
+        let line = if is_nix { find_nix2container() } else { jobs.find_pushed_docker_build().cloned() };
+        format!("build at {}, and add one job that releases it", line?)
     };
-    let note = format!(
-        "you can keep your {way}: see {}. `init` writes new build jobs instead",
-        cite_page("docs/guides/merge-job.md")
-    );
+    let guide = if is_nix { "docs/guides/nix2container.md" } else { "docs/guides/merge-job.md" };
+    let note =
+        format!("you can keep your {way}: see {}. `init` writes new build jobs instead", cite_page(guide));
 
     let mut text = String::new();
     AdviceParagraph::new(note).write(&mut text, "note: ", columns);

@@ -275,12 +275,14 @@ pub async fn list_ignored_paths(top: &Path, paths: &[&str]) -> Vec<String> {
     list_git_lines(top, &[&["check-ignore", "--"], paths].concat()).await
 }
 
-/// Whether `git add` would stage this file: it is in a checkout, and git does not ignore it.
+/// Whether `git add` would stage this file, which need not exist yet: it is in a checkout, and git does not ignore it.
 pub async fn would_add_file(file: &Path) -> bool {
     let Some(name) = file.file_name() else { return false };
-    let name = name.to_string_lossy();
-    let list = ["--literal-pathspecs", "ls-files", "--cached", "--others", "--exclude-standard", "--", &name];
-    !list_git_lines(crate::files::parent_folder(file), &list).await.is_empty()
+    let folder = crate::files::parent_folder(file);
+    let is_in_work_tree = list_git_lines(folder, &["rev-parse", "--is-inside-work-tree"]).await == ["true"];
+    // Without the dot, git would read a leading `:` as a pattern.
+    is_in_work_tree
+        && list_ignored_paths(folder, &[&format!("./{}", name.to_string_lossy())]).await.is_empty()
 }
 
 /// Whether one of the `paths` has the attribute `export-ignore`.

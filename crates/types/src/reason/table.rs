@@ -493,7 +493,7 @@ codes! {
                 fix: "add the image. If no policy requires it, list the platforms with `--platform`";
             PlatformExtra = "platform-extra",
                 meaning: "There is an image for a platform that is not in `--platform` or the policy.",
-                fix: "leave the image out, or list the expected platforms with `--platform`";
+                fix: "leave the image out. For a new platform, add it to the policy with `since`; without a policy, add it to `--platform`";
             RevisionMissing = "revision-missing",
                 meaning: "`--commit` is given, but an image does not state its commit.",
                 fix: "build it with the label `org.opencontainers.image.revision`, or leave out `--commit`";

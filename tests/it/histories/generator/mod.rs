@@ -180,7 +180,7 @@ impl Generator {
 
     fn choose_build(&mut self, new_content: char) -> Build {
         let is_branch_build = match self.setup.tag_rules {
-            TagRules::Init | TagRules::InitWithPrefix => false,
+            TagRules::Init | TagRules::InitWithPrefix | TagRules::PolicyNew => false,
             TagRules::InitWithBranch => self.random.has_chance(60),
             TagRules::InitOnlyBranch => true,
             _ => self.uses(Feature::Branches, 15),

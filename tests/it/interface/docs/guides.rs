@@ -11,7 +11,7 @@ use crate::builders::checkout::Checkout;
 
 const DOCKER_GUIDE: &str = "docs/guides/merge-job.md";
 const NIX_GUIDE: &str = "docs/guides/nix2container.md";
-const DEFAULT_REFS: &str = "sources = ['git+https://github.com/acme/app']\nrefs = ['refs/tags/v*']";
+const DEFAULT_REFS: &str = "refs = [\"refs/tags/v*\"]";
 
 fn list_code_spans(text: &str) -> BTreeSet<&str> {
     text.split('`').skip(1).step_by(2).collect()
@@ -44,7 +44,7 @@ fn each_guide_protects_all_refs_that_its_policy_accepts() {
         let policy = if lines.starts_with("version = ") {
             lines
         } else {
-            generated.replace("[[image]]\n", &format!("[[image]]\n{lines}\n"))
+            generated.replacen(DEFAULT_REFS, &lines, 1).replace(&format!("\n{DEFAULT_REFS}\n"), "\n")
         };
         reader.write("quorate.toml", &policy);
 
@@ -175,4 +175,18 @@ fn each_printed_builder_checks_the_source() {
         }
     }
     assert!(builders >= 35, "only {builders} commands start a builder");
+}
+
+/// With `--policy quorate.toml`, the checkout of a git tag would approve that release after its withdrawal.
+#[test]
+fn the_first_pages_verify_with_the_current_policy() {
+    for page in [README, NIX_GUIDE, DOCKER_GUIDE] {
+        let text = read(page);
+        let lines = text.lines().map(|line| line.trim_start_matches("$ "));
+        let commands: Vec<&str> = lines.filter(|line| line.starts_with("quorate verify ")).collect();
+        assert!(
+            matches!(commands[..], [command] if command.ends_with(" --fetch-policy")),
+            "{page}: {commands:?}"
+        );
+    }
 }

@@ -128,11 +128,9 @@ fn release_nix_images(page: &str, is_github_job: bool) -> usize {
 /// The trial only adds a third builder.
 #[test]
 fn the_first_pages_teach_one_policy_without_a_warning() {
-    let [readme, guide, trial] = [README, "docs/guides/nix2container.md", FIRST_RELEASE]
-        .map(|page| blocks(&read(page), "toml").remove(0));
+    let [readme, trial] = [README, FIRST_RELEASE].map(|page| blocks(&read(page), "toml").remove(0));
     let common_tables: Vec<&str> = trial.split("\n\n").filter(|table| !table.contains("garnix")).collect();
     assert_eq!(readme, common_tables.join("\n\n"));
-    assert_eq!(readme, guide);
     assert_eq!(trial, read("examples/quickstart/policy.toml").trim_end());
 
     let reader = Reader::in_checkout();
