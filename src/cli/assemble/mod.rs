@@ -118,7 +118,8 @@ pub(super) struct AssembleArgs {
     commit: Option<CommitHash>,
     /// Policy file. Its platforms are required, and its release tags are refused
     ///
-    /// Without this option, `quorate.toml` in the current folder protects its release tags.
+    /// Without this option, `quorate.toml` in the current folder protects its release tags. If you list the images, its
+    /// platforms are only required for a version, such as `git-v1.4.2`.
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]

@@ -166,7 +166,7 @@ impl AssembleOptions<'_> {
             return rules;
         }
 
-        if !tags.iter().any(|tag| find_tag_role(tag.tag(), rules) == TagRole::Version) {
+        if !tags.iter().any(|tag| is_for_version(tag.tag(), rules)) {
             return &[];
         }
 
@@ -177,6 +177,16 @@ impl AssembleOptions<'_> {
     /// Whether the command names a policy, or finds its images by the platforms of the policy.
     pub(crate) fn needs_policy(&self) -> bool {
         self.is_policy_named || self.sources.has_no_sources()
+    }
+}
+
+/// Whether a tag is a version, or the candidate of one, such as `git-v1.4.2`.
+fn is_for_version(tag: &Tag, rules: &[&ImageRule]) -> bool {
+    // Without a dot, the digits can be those of a commit.
+    let git_tag = tag.as_str().strip_prefix("git-").filter(|rest| rest.contains('.'));
+    match git_tag.and_then(|name| name.parse().ok()) {
+        Some(git_tag) => find_tag_role(&git_tag, &[]) == TagRole::Version,
+        None => find_tag_role(tag, rules) == TagRole::Version,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_report::promote::TagAction;
-use quorate_report::publish::{OfferReport, OfferResult, PublicCheck};
+use quorate_report::publish::{OfferReport, OfferResult, PublicCheck, TagMark};
 use quorate_report::status::{Promotion, ReleaseRow, Remedy, RepositoryStatus};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
@@ -166,6 +166,7 @@ impl PublishRun<'_> {
         add_rollbacks_by_git(&mut status, tasks);
         let mut marks = status.list_marks();
         self.mark_pending_moves(&mut marks, &mut status);
+        self.remove_marks_of_waiting_tags(&mut marks, &mut status);
         // The plans of the public releases read the registry, so they still miss the tags of a dry run.
         marks.retain(|mark| !self.request.dry_run || !self.has_written(&mark.tag));
 
@@ -186,6 +187,23 @@ impl PublishRun<'_> {
                 .or(unread_pulls),
             marks,
             status,
+        }
+    }
+
+    /// A tag that waits for the quorum of `verify` falls behind the releases that are published in the meantime. That is no
+    /// rollback. If its public image is not approved, that mark stays.
+    fn remove_marks_of_waiting_tags(&self, marks: &mut Vec<TagMark>, status: &mut RepositoryStatus) {
+        let is_waiting = |tag: &Tag| {
+            self.offers.iter().any(|offer| {
+                offer.tag == *tag
+                    && matches!(offer.result, OfferResult::Skipped(OfferSkipCause::LowerEnvironment))
+            })
+        };
+
+        let had_marks = !marks.is_empty();
+        marks.retain(|mark| !(mark.is_behind && is_waiting(&mark.tag)));
+        if had_marks && marks.is_empty() {
+            status.remedies.clear();
         }
     }
 

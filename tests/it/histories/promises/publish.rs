@@ -38,6 +38,8 @@ pub fn check_write(model: &Model, write: &TagWrite, earlier: &[TagWrite], git_ta
         "`{tag}` was written for {image}"
     );
 
+    require!(!image.commits.is_empty(), PublishWritesApprovedTags, "`{tag}` was written with one vote");
+
     let ceiling = list_ceilings(model, tag).into_iter().max();
     let lowest = list_voted_versions(&image, tag).min();
     require!(
@@ -95,7 +97,8 @@ pub fn check_marks(model: &Model, status: &Outcome) -> CheckResult {
         let lacked = line.split('`').skip(1).step_by(2);
         let mut existing =
             lacked.filter(|tag| model.repository(RepositoryRole::Mirror).tags.contains_key(*tag));
-        line.contains("✗ lacks") && existing.all(|tag| has_reached_ceiling(model, tag))
+        line.contains("✗ lacks")
+            && existing.all(|tag| has_reached_ceiling(model, tag) || waits_for_quorum(model, tag))
     };
     let mark = status.stdout.lines().find(|line| line.contains('✗') && !is_held(line));
     require!(status.is_success(), PublishHidesNothing, "the run succeeded, but the status is incomplete");
@@ -149,6 +152,12 @@ fn list_tagged_versions(image: &Image) -> impl Iterator<Item = Version> {
 fn list_voted_versions(image: &Image, tag: &str) -> impl Iterator<Item = Version> {
     let versions = image.commits_for(tag).iter().flat_map(ApprovedCommit::list_versions);
     versions.filter(move |version| image.tag_rules.accepts_ref(tag, GitRef::Tag(*version)))
+}
+
+/// Whether a tag is `staging`, and its image in the origin lacks the quorum of production.
+fn waits_for_quorum(model: &Model, tag: &str) -> bool {
+    let image = model.find_image(RepositoryRole::Origin, tag);
+    tag == "staging" && image.is_some_and(|image| image.commits.is_empty())
 }
 
 /// Whether a tag has a ceiling, and the mirror has no newer release up to it.

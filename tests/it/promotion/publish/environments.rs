@@ -37,6 +37,8 @@ fn one_vote_publishes_nothing() {
     );
     project.assert_public(&[("staging", Some(&staged)), ("1.0.0", Some(&release))]);
 
+    assert_eq!(project.publish_nothing(0, &["--all"])["check"]["remedies"], serde_json::json!([]));
+
     let with_option = project.publish(0, &[&RECORD[..], &["--environment", "staging"]].concat());
     assert_eq!(list_offers(&with_option), ["staging published"]);
     project.assert_public(&[("staging", Some(&next))]);
