@@ -393,7 +393,7 @@ fn malformed_files_are_refused_before_any_request() {
 --- stderr
 error: there is no image `server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa`, which `hidden/0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef` names
 
-hint: check that the build pushes to this repository (`push: true`). With buildah or podman, take the digest from `push --digestfile`: the local digest differs. If the file belongs to another image, keep the files of each image separate: with actions/download-artifact, `pattern: digests-app-*` selects the files of one image
+hint: check that the build pushes to this repository (`push: true`). With buildah or podman, take the digest from `push --digestfile`: the local digest differs. If the file belongs to another image, keep the files of each image separate: with actions/download-artifact, give each image a `pattern` that matches no other, such as `app.digests-*`
 --- exit code 2
 
 "#]]);
@@ -441,7 +441,7 @@ hint: push the image first; images with other names can be given after TARGET
 error: the images do not fit together (platform-extra)
   caused by: `server1.example/acme/app:git-1-riscv64` is an image for linux/riscv64, which the policy does not allow
 
-hint: leave the image out, or list the expected platforms with `--platform`
+hint: leave the image out. For a new platform, add it to the policy with `since`; without a policy, add it to `--platform`
 --- exit code 1
 
 "#]]);
