@@ -101,10 +101,10 @@ fn refuse_other_releases(project: &mut MergeProject<'_>, workflow: &str) {
     release(project, &altered, "v1.4.3").exits(1).logs("1 (2 needed)");
     assert_no_second_vote(project, "v1.4.3", "differs", "layer 1 of 1");
 
-    // The job takes the quorum from `main`, even without its option.
+    // The job takes the quorum from the default branch.
     project.checkout.git(&["switch", "--quiet", "--create", "unreviewed"]);
     project.edit_policy("quorum = 2", "quorum = 1");
-    release(project, &replace_printed(&workflow, " --quorum 2", ""), "v1.4.4").exits(1).logs("1 (2 needed)");
+    release(project, &workflow, "v1.4.4").exits(1).logs("1 (2 needed)");
     assert_no_second_vote(project, "v1.4.4", "source-off-branch", "main");
 
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.1"));

@@ -114,22 +114,26 @@ fn each_printed_job_that_waits_follows_the_policy() {
     assert!(waits >= 8, "only {waits} jobs wait");
 }
 
-/// An older program would ignore the variable, and read the policy of the release.
+/// An option for the policy or the commit would replace the safe default.
 #[test]
-fn each_command_of_a_merge_job_has_the_switch() {
+fn the_commands_of_a_merge_job_rely_on_their_defaults() {
     for page in [NIX_GUIDE, DOCKER_GUIDE] {
         let workflow =
             blocks(&read(page), "yaml").into_iter().find(|block| block.contains("secrets.BUILDER_KEY"));
         let workflow = workflow.unwrap();
         let (_, job) = split_before(&workflow, "  merge:\n");
         assert_eq!(job.matches("actions/checkout@").count(), 1, "{page}");
-        assert!(!job.contains("sha256:") && job.contains(" --expect-commit "), "{page}");
+        assert!(!job.contains("sha256:") && !job.contains("persist-credentials"), "{page}");
 
         let steps = job.lines().filter_map(|line| line.trim().strip_prefix("- run: quorate "));
-        let commands = steps.map(|step| (step.split(' ').next().unwrap(), step.contains(" --fetch-policy")));
+        let commands = steps.map(|step| {
+            let mut words = step.split(' ');
+            let command = words.next().into_iter();
+            command.chain(words.filter(|word| word.starts_with("--"))).collect::<Vec<_>>().join(" ")
+        });
         assert_eq!(
             commands.collect::<Vec<_>>(),
-            [("assemble", true), ("attest", true), ("promote", true)],
+            ["assemble --digests", "attest --digests --key", "promote --adopt --wait"],
             "{page}"
         );
     }
