@@ -110,9 +110,7 @@ impl PromotionRun<'_> {
                 Either::Left((judgement, presence)) => (judgement?, Either::Left(presence)),
                 Either::Right((present, judgement)) => (judgement.await?, Either::Right(ready(present))),
             };
-        if judgement.judged.verdict.approval().is_none() {
-            return Ok((judgement, None));
-        }
+        let Some(approval) = judgement.judged.verdict.approval() else { return Ok((judgement, None)) };
         self.confirm_policy().await?;
 
         let gathered = &judgement.judged.gathered;
