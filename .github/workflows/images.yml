@@ -81,7 +81,7 @@ on:
         type: string
         default: ""
       only-public-source:
-        description: Stop if a public log would get the name of a private repository, unless `transparency` names a log
+        description: Stop if a public log would get the name of a private repository, even if `transparency` names a log
         type: boolean
         default: false
       signing-config:

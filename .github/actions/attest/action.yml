@@ -52,7 +52,7 @@ inputs:
     description: What confirms the vote, instead of the level of the policy. One of rekor, rekor-v2, timestamp and none
     default: ""
   only-public-source:
-    description: Stop if a public log would get the name of a private repository, unless `transparency` names a log
+    description: Stop if a public log would get the name of a private repository, even if `transparency` names a log
     default: "false"
   signing-config:
     description: A Sigstore SigningConfig file with the services that certify, log and timestamp the vote
