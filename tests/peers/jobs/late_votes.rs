@@ -120,7 +120,8 @@ impl<'a> Project<'a> {
         command
             .env("QUORATE_TRUSTED_ROOT", "trusted_root.json")
             .env("QUORATE_SIGNING_CONFIG", "signing_config.json");
-        command.env("LOGIN", "mirror:copy-secret");
+        // Only the jobs can reach `origin`.
+        command.env("QUORATE_POLICY", "quorate.toml").env("LOGIN", "mirror:copy-secret");
         command
     }
 

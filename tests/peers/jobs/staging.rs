@@ -170,6 +170,8 @@ impl<'a> StagedProject<'a> {
         let env = &self.0.checkout.env;
         let mut shell = env.example_command(&lines.replace("APP", &env.repository()));
         shell.current_dir(env.path("repository")).env("QUORATE_TRUSTED_ROOT", "trusted_root.json");
+        // Only the jobs can reach `origin`.
+        shell.env("QUORATE_POLICY", "quorate.toml");
         ProgramOutput::from_command(&mut shell).exits(0).stdout.trim().to_owned()
     }
 
