@@ -27,8 +27,7 @@ pub(super) struct PolicyRefArg {
     policy_ref: Option<String>,
     /// Read the policy from the git remote
     ///
-    /// It reads the default branch of `origin`, or the branch of `--policy-ref`. Commands that vote, release or show releases do
-    /// so by default.
+    /// From the default branch of `origin`, or the branch of `--policy-ref`. Votes and releases do that by default.
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_FETCH_POLICY")]
     pub(super) fetch_policy: bool,
 }

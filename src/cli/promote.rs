@@ -56,8 +56,7 @@ const MAX_TIMED_STEPS: u32 = 10;
 /// Move tags to an image that enough builders approve
 ///
 /// Checks the image like `verify`. Only an approved image gets tags. By default, `latest` follows the newest release, and
-/// version tags never move; `[[image.tag]]` rules in the policy change this. In the CI job of the git tag `v1.5.0`, the
-/// candidate `git-v1.5.0` must have the job's commit, unless `--expect-commit` is given.
+/// version tags never move; `[[image.tag]]` rules in the policy change this.
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 #[command(after_help = "\

@@ -116,10 +116,7 @@ pub(super) struct AssembleArgs {
     /// Accept only images of this commit (label or annotation `org.opencontainers.image.revision`)
     #[arg(long, value_name = "COMMIT", env = "QUORATE_ASSEMBLE_COMMIT")]
     commit: Option<CommitHash>,
-    /// Policy file. Its platforms are required, and its release tags are refused
-    ///
-    /// Without this option, `quorate.toml` in the current folder protects its release tags. If you list the images, its
-    /// platforms are only required for a version, such as `git-v1.4.2`.
+    /// Policy file. Its platforms are required, and its release tags are refused [default: quorate.toml]
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]

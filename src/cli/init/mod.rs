@@ -249,14 +249,10 @@ impl InitArgs {
             && sigstore.files.is_empty()
             && let Some(name) = private_variables.iter().find(|name| read_nonempty_env_var(name).is_some())
         {
-            let problem = format!("{name} is set, but the jobs will use the public Sigstore");
-            let advice =
-                "a private Sigstore, run `init` with QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG";
-            if self.transparency.is_none() {
-                return Err(Error::invalid_request(problem)
-                    .hint(format!("for {advice}. To accept the public log, add `--transparency rekor`")));
-            }
-            session.warn(&format!("{problem}. For {advice}"));
+            session.warn(&format!(
+                "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, remove the new files, \
+                 and run `init` with QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG"
+            ));
         }
 
         Ok(DetectedProject::find(checkout, home, sigstore).await)

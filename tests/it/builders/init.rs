@@ -708,14 +708,9 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
             [("QUORATE_REKOR_URL", "https://log.example"), ("QUORATE_TSA_URL", "https://time.example")];
         let key = ["--public-key", "../ci.key.pub"];
         let run = init(&[("QUORATE_TUF_URL", "https://tuf.example")], &[&key[..], &["--dry-run"]].concat());
-        run.exits(2).fails_with("the jobs will use the public Sigstore");
-        let dry_run = |variables: &[(&str, &str)], more: &[&str]| {
-            init(variables, &[&key[..], &["--dry-run"], more].concat())
-        };
-        dry_run(&services, &[]).exits(2).fails_with("QUORATE_REKOR_URL is set, but");
-        dry_run(&services, &["--transparency=rekor"]).exits(0).notes("QUORATE_REKOR_URL is set, but");
-        dry_run(&services, &["--transparency=none"]).exits(0);
-        dry_run(&[], &[]).exits(0);
+        assert!(run.exits(0).stderr.contains("the jobs will use the public Sigstore"));
+        let run = init(&services, &[&key[..], &["--dry-run"]].concat());
+        assert!(run.exits(0).stderr.contains("QUORATE_REKOR_URL is set, but"));
         let all = [&services[..], &[("QUORATE_TRUSTED_ROOT", "../root.json")]].concat();
         for wrong in
             [("QUORATE_TRUSTED_ROOT", "../ci.key"), ("QUORATE_REKOR_URL", "https://me:hidden@log.example")]

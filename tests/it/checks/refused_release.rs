@@ -61,7 +61,7 @@ version  commit   age  votes         state    tags
   1 vote is missing on each platform: garnix or basement
 
 Next, after the missing votes:
-quorate promote server1.example/acme/app:git-5f1c2d9 --policy quorate.toml
+quorate promote server1.example/acme/app:git-5f1c2d9
 --- stderr
 note: using the policy `quorate.toml`
 --- exit code 0
@@ -165,8 +165,7 @@ version  commit   age  votes         state     tags
 
 Next:
 quorate promote server1.example/acme/app:git-5f1c2d9 \
-  --adopt sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --policy quorate.toml
+  --adopt sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 --- stderr
 note: using the policy `quorate.toml`
 --- exit code 0

@@ -268,15 +268,16 @@ fn the_printed_command_of_a_refusal_runs() {
     let short = node.env.assemble_candidate("git-1", "1");
     let with_tag = format!("{}@{}", short.reference, short.digest);
     let without_tag = format!("{}@{}", node.env.repository(), short.digest);
+    let checkout = node.env.clone_project();
 
     for (name, expected) in
         [(&short.reference, &with_tag), (&with_tag, &with_tag), (&without_tag, &without_tag)]
     {
         let line = node.pull_with(name, &short.digest, &[]).exits(1).stdout;
         let command = line.split('`').find_map(|part| part.strip_prefix("quorate verify ")).unwrap();
-        assert_eq!(command, format!("{expected} --policy quorate.toml"));
-        ProgramOutput::from_command(&mut node.env.example_command(&format!("quorate verify {command}")))
-            .exits(1);
+        assert_eq!(command, format!("{expected} --fetch-policy"));
+        let mut verify = node.env.example_command(&format!("quorate verify {command}"));
+        ProgramOutput::from_command(verify.current_dir(&checkout)).exits(1);
     }
 }
 

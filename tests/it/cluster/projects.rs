@@ -104,7 +104,8 @@ fn the_commands_of_a_denial_and_of_audit_work_as_printed() {
 
     let response = projects.start_replica().validate(&forged.reference);
     let (_, next) = response["status"]["message"].as_str().unwrap().split_once("\nnext: ").unwrap();
-    run_as_printed(next.split('`').nth(1).unwrap());
+    let checkout = projects.env.clone_project();
+    run_as_printed(&format!("cd {}; {}", checkout.display(), next.split('`').nth(1).unwrap()));
 
     projects.write_pods(&[&forged.reference, "nginx"]);
     let hint = projects.run("audit pods.json --cluster cluster.toml").exits(1).stderr;

@@ -65,8 +65,10 @@ fn each_scratch_file_names_its_folder_and_variable() {
 #[test]
 fn a_damaged_archive_is_not_blamed_on_the_folder() {
     let env = start_with_archives();
-    let script =
-        format!("head -c 100 app.tar.gz >cut.tar.gz; quorate push cut.tar.gz {}", env.reference("git-1"));
+    let script = format!(
+        "head -c 100 app.tar.gz >cut.tar.gz; quorate push --quiet cut.tar.gz {}",
+        env.reference("git-1")
+    );
 
     let run = run_script(&env, &script).exits(2).fails_with("the image in `cut.tar.gz` cannot be used");
     assert!(!run.stderr.contains("TMPDIR"), "{}", run.stderr);
@@ -75,7 +77,7 @@ fn a_damaged_archive_is_not_blamed_on_the_folder() {
 #[test]
 fn a_pipe_is_named_as_the_cause() {
     let env = start_with_archives();
-    let push = format!("quorate push /dev/stdin {}", env.reference("git-1"));
+    let push = format!("quorate push --quiet /dev/stdin {}", env.reference("git-1"));
 
     run_script(&env, &format!("cat app.tar | {push}"))
         .exits(2)

@@ -96,6 +96,8 @@ fn every_command_prints_a_valid_document() {
         "https://gitlab.com",
         "--san",
         "https://gitlab.com/acme/app//.gitlab-ci.yml@refs/tags/v*",
+        "--claims",
+        "workflow",
     ];
     of(&[&taken[..5], &gitlab].concat(), 0, "builder.v1.json");
     // The folder is not a checkout. `tests/it/builders/init.rs` covers the other form.

@@ -72,6 +72,22 @@ impl TestEnv {
         self.add_rules(&self.quorate(&["policy", "withdraw", &release.reference]).exits(0).stdout);
     }
 
+    /// Creates a git repository with the policy, its keys and the trusted root, and returns the folder of a clone.
+    pub fn clone_project(&self) -> std::path::PathBuf {
+        let forge = self.path("forge");
+        fs::create_dir(&forge).unwrap();
+        for name in ["quorate.toml", "root.json", "github.key.pub", "garnix.key.pub", "basement.key.pub"] {
+            fs::copy(self.path(name), forge.join(name)).unwrap();
+        }
+
+        for arguments in
+            ["init --quiet", "add .", "commit --quiet --message policy", "clone --quiet . ../checkout"]
+        {
+            crate::run_git(&forge, &arguments.split(' ').collect::<Vec<_>>());
+        }
+        self.path("checkout")
+    }
+
     pub fn read_policy(&self) -> String {
         fs::read_to_string(self.path("quorate.toml")).unwrap()
     }
