@@ -106,7 +106,7 @@ fn vote_with_program() {
     with("github.key").exits(2).fails_with("the record would be signed as the builder `github`");
     assert_eq!(env.tag_digest("latest"), None);
     assert_eq!(with("gate.key").exits(0).json()["record"]["action"], "attached");
-    assert_eq!(env.tag_digest("v1").as_deref(), Some(release.digest.as_str()));
+    assert_eq!(env.tag_digest("latest").as_deref(), Some(release.digest.as_str()));
 }
 
 fn refuse_faulty_program() {

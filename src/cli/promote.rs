@@ -218,12 +218,9 @@ impl PromoteArgs {
         )?;
         let expect_old = self.collect_expected_tags()?;
         let untag = self.list_tags_to_remove(&policy)?;
-        let trust_args = &self.approval.rules.trust;
-        let trusts = trust_args.load_policy_trusts(&policy, &registry, session).await?;
+        let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
 
-        self.records
-            .renew_services(services, &self.approval.rules, &policy, &self.signing, &registry, session)
-            .await?;
+        self.records.renew_services(services, rules, &policy, &self.signing, &registry, session).await?;
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
         *log_keys = self.records.load_log_keys(log_keys.take(), &policy, destination, session)?;
 
@@ -290,22 +287,27 @@ impl PromoteArgs {
 
         let is_platform_image =
             report.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::NotAnIndex);
-        let mut cells = report.verdict.platforms.iter().flat_map(|platform| &platform.cells);
-        let has_other_commit = cells.any(|cell| cell.reason == Some(Reason::CommitUnexpected));
+        let job_hint = job_commit.and_then(|commit| advise_on_commit_of_job(&report, &commit));
         let warnings = report.list_warnings();
         let mut output = to_command_output(report, &policy).with_warnings(warnings);
         output.error = output.error.map(|error| complete_missing_option(error, session));
-        if let Some(commit) = job_commit.filter(|_| has_other_commit) {
-            output.error = output.error.map(|error| error.add_hint(format!(
-                "this job is for the commit {commit}. If the release is built from another commit, as by a release bot, name \
-                 it with `--expect-commit`"
-            )));
-        }
+        output.error = output.error.map(|error| job_hint.into_iter().fold(error, Error::add_hint));
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }
         Ok(Some(output))
     }
+}
+
+/// The hint if votes were rejected because of the commit that the job has implied.
+fn advise_on_commit_of_job(report: &PromoteReport, commit: &CommitHash) -> Option<String> {
+    let mut cells = report.verdict.platforms.iter().flat_map(|platform| &platform.cells);
+    cells.any(|cell| cell.reason == Some(Reason::CommitUnexpected)).then(|| {
+        format!(
+            "this job is for the commit {commit}. If the release is built from another commit, as by a release bot, name it \
+             with `--expect-commit`"
+        )
+    })
 }
 
 /// Advises a whole command instead of an option such as `--adopt`. The git tag of a failed job fixes its workflow, so that

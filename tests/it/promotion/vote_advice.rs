@@ -150,8 +150,8 @@ missing: The builder has no vote for this platform.
          hand checks no source, so only the builder's owner can decide on it:
          check out the git tag or the commit in the report, build it as the job
          does, and run `quorate attest IMAGE --result FILE` with the builder's
-         usual signing options, the `--target` in the report, and
-         `--fetch-policy`. `--again` renews an expired vote
+         usual signing options, and the `--target` in the report. `--again`
+         renews an expired vote
 --- exit code 0
 
 "#]]);

@@ -59,6 +59,8 @@ fn disturb_new_versions(command: &str, tag_parameters: bool, failed: FailedReque
     env.assemble_commit("3");
     env.push("git-2-amd64", "amd64", "2");
     env.write("app.tar", build_image("amd64", "2").docker_archive());
+    // Only without a policy do these commands write a version.
+    std::fs::remove_file(env.path("quorate.toml")).unwrap();
     let (version, source) = (env.reference("1.4.2"), env.reference("git-2-amd64"));
     let operands: [&str; 2] = if command == "push" { ["app.tar", &version] } else { [&version, &source] };
 

@@ -230,7 +230,7 @@ note: using platform linux/amd64 and linux/arm64
 error: nothing was signed: this dissent would block nothing
   caused by: the policy would ignore it (signer-unknown): the policy has no builder with this key
 
-hint: sign as a builder that the policy lists. If this policy is out of date, name the current one with `--fetch-policy` or `--policy`
+hint: sign as a builder that the policy lists. If the builder is new, push its key to the default branch first
 --- exit code 2
 
 "#]]);

@@ -256,9 +256,8 @@ impl DecisionInput<'_> {
 
         collected.ignore_other_builds(verdict.group.as_ref());
         (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
-        let source_tag = hints.source_tag.as_ref();
         verdict.repairs =
-            RepairFinder { input: self, rule, images: &images, verdict: &verdict, source_tag }.list_repairs();
+            RepairFinder { input: self, rule, images: &images, verdict: &verdict, hints }.list_repairs();
         Decision { verdict, awaited }
     }
 

@@ -13,6 +13,7 @@ use crate::policy::model::names::fits_version_tag;
 use crate::policy::model::tag::TagPattern;
 use crate::policy::model::tag_role::{TagRole, find_tag_role};
 use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
+use crate::policy::question::CommitHints;
 use crate::policy::{DecisionInput, Policy, Verdict, VerdictOutcome, Waiver};
 
 /// A change of the policy that would remove a cause of a refusal.
@@ -30,8 +31,7 @@ pub(super) struct RepairFinder<'a> {
     pub rule: &'a ImageRule,
     pub images: &'a BTreeMap<Platform, PlatformImage>,
     pub verdict: &'a Verdict,
-    /// The tag by which a promotion names the image.
-    pub source_tag: Option<&'a Tag>,
+    pub hints: &'a CommitHints,
 }
 
 impl Verdict {
@@ -102,7 +102,7 @@ impl RepairFinder<'_> {
 
     fn keep_version_tag(&self) -> Option<PolicyRepair> {
         self.sequence_with_quorum(Reason::TagVersion)?;
-        let tag = self.input.expected.checked_tag().or(self.source_tag)?;
+        let tag = self.input.expected.checked_tag().or(self.hints.source_tag.as_ref())?;
         self.verdict.repair_version_tag(self.input.policy, tag)
     }
 

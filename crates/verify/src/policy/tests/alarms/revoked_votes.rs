@@ -113,7 +113,7 @@ fn a_release_from_before_the_quorum_only_gets_its_deletion_once_it_is_withdrawn(
         [(String::new(), "ReplaceVote (RemoveTag)"), (withdraw(["app"]), "ReplaceVote RemoveTag")]
     {
         let found = list_remedies(&format!("quorum = 2\n{line}"), "1.5.0", old, |alarm| {
-            alarm.precedes_each_quorum = true
+            alarm.precedes_each_quorum = true;
         });
         assert_eq!(found, expected, "{line}");
     }
