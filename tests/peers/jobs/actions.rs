@@ -14,6 +14,7 @@ use quorate_bed::issuer::github_job;
 use quorate_bed::{
     Auth, CannedResponse, ClosedPort, Fault, FaultAction, Fulcio, Issuer, RegistryOptions, keyless_root,
 };
+use quorate_support::insert_rules;
 use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::source_tree::{list_files_below, list_folder};
@@ -153,6 +154,9 @@ impl WorkflowResult {
     }
 }
 
+const BRANCH_TAG_RULES: &str =
+    "tag = [{ name = '1.*', rule = 'immutable' }, { name = 'latest', rule = 'newest' }]";
+
 impl<'a> Checkout<'a> {
     pub(crate) fn new(act: &'a Path, options: RegistryOptions) -> Self {
         let env = TestEnv::new(options);
@@ -204,6 +208,19 @@ impl<'a> Checkout<'a> {
 
     fn start(act: &'a Path) -> Self {
         Self::new(act, RegistryOptions::default())
+    }
+
+    /// A policy under which the build of a branch gets the tag `1.4.2`, as the test workflows request.
+    pub(crate) fn policy_for_branch(&self, quorum: u32) -> String {
+        insert_rules(&self.env.policy_text(quorum), BRANCH_TAG_RULES)
+    }
+
+    /// Commits [`Self::policy_for_branch`].
+    pub(crate) fn release_branch_as_version(&self, quorum: u32) {
+        for file in ["quorate.toml", "repository/quorate.toml"] {
+            self.env.write(file, self.policy_for_branch(quorum));
+        }
+        self.git(&["commit", "-q", "-a", "-m", "release a branch as a version"]);
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -448,6 +465,7 @@ pub(crate) fn pinned_actions() -> Vec<String> {
 
 fn run_release(act: &Path) {
     let mut checkout = Checkout::start(act);
+    checkout.release_branch_as_version(2);
     checkout.variables.extend([("CANDIDATE", "candidate".into()), ("REBUILT", "yes".into())]);
     // Git allows this branch name. No shell may evaluate it, and the vote must state it unchanged.
     let branch = "it's-$(touch${IFS}planted)-`touch${IFS}planted`-\"&";
@@ -588,9 +606,10 @@ fn cache_build_once(act: &Path, nix: &Path) {
 /// The released commit has its own policy with a quorum of one. The policy of the default branch applies instead.
 fn use_default_branch_policy(act: &Path) {
     let mut checkout = Checkout::start(act);
+    checkout.release_branch_as_version(2);
     checkout.variables.push(("CANDIDATE", "candidate".into()));
     checkout.git(&["checkout", "-q", "-b", "release"]);
-    checkout.env.write("repository/quorate.toml", checkout.env.policy_text(1));
+    checkout.env.write("repository/quorate.toml", checkout.policy_for_branch(1));
     checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
     checkout.run("pipeline.yml").exits(1).logs("::set-output:: verdict=short");
     assert_eq!(checkout.env.tag_digest("latest"), None);
@@ -705,6 +724,7 @@ fn refuse_build_of_other_platform(act: &Path) {
 
 fn refuse_build_runner(act: &Path) {
     let mut checkout = Checkout::start(act);
+    checkout.release_branch_as_version(2);
     checkout.variables.extend([("CANDIDATE", "candidate".into()), ("REBUILT", "yes".into())]);
     checkout.environment.push(("RUNNER_ENVIRONMENT", "self-hosted".into()));
     checkout.run("pipeline.yml").exits(1).logs("Give images.yml the input `runs-on`");
@@ -743,7 +763,7 @@ fn sign_keyless(act: &Path) {
         let _fulcio = checkout.trust_issuer(&issuer);
         let policy = format!(
             "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\", \"linux/arm64\"]\n\
-             quorum = 1\nsources = [\"git+https://github.com/acme/app\"]\n\n\
+             quorum = 1\nsources = [\"git+https://github.com/acme/app\"]\n{BRANCH_TAG_RULES}\n\n\
              [[builder]]\nname = \"github\"\noperator = \"GitHub\"\nissuer = \"{}\"\n\
              san = \"https://github.com/acme-tools/quorate/.github/workflows/images.yml@*\"\n",
             checkout.env.repository(),

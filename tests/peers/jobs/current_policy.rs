@@ -190,7 +190,7 @@ fn read_policy_ref(act: &Path) {
     {
         let mut checkout = Checkout::new(act, RegistryOptions::default());
         checkout.git(&["checkout", "-q", "-b", "lenient"]);
-        checkout.env.write("repository/quorate.toml", checkout.env.policy_text(1));
+        checkout.env.write("repository/quorate.toml", checkout.policy_for_branch(1));
         checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
         checkout.git(&["tag", "policy"]);
         checkout.git(&["checkout", "-q", "main"]);
@@ -225,6 +225,7 @@ exec '{program}' "$@"
 
 fn withdraw_during_wait(act: &Path) {
     let mut checkout = Checkout::new(act, RegistryOptions::default());
+    checkout.release_branch_as_version(2);
     checkout.variables.extend([("CANDIDATE", "candidate".into()), ("REBUILT", "yes".into())]);
     checkout.git(&["checkout", "-q", "-b", "release"]);
     checkout.git(&["worktree", "add", "-q", "../default", "main"]);

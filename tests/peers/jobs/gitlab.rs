@@ -281,6 +281,7 @@ fn run_printed_component(checkout: &Checkout, gitlab: &mut GitLab) {
 
 /// The file declares the artifacts and the cache that a real build could upload with its job token.
 fn ignore_uploads_of_build(checkout: &Checkout, gitlab: &mut GitLab) {
+    checkout.release_branch_as_version(1);
     let build = "echo QUORATE_TRANSPARENCY=planted >build.env; echo planted | tee signing_config.json >quorate.toml; \
                  test -e kept; test ! -e quorate-builds; test ! -e quorate-program; cp builds/$SYSTEM $RESULT";
     let inputs = inputs_with(&json!({ "build": build }));
@@ -307,6 +308,7 @@ fn ignore_uploads_of_build(checkout: &Checkout, gitlab: &mut GitLab) {
 
 /// The image of BuildKit has wget instead of curl, and the image of Nix has no unzip.
 fn download_with_other_tools(checkout: &Checkout, gitlab: &mut GitLab) {
+    checkout.release_branch_as_version(1);
     let programs = checkout.path("job-image");
     fs::create_dir(&programs).unwrap();
     // The stand-in for bash needs the real program in another folder.
@@ -336,6 +338,7 @@ fn download_with_other_tools(checkout: &Checkout, gitlab: &mut GitLab) {
 }
 
 fn decide_after_wait(checkout: &Checkout, gitlab: &mut GitLab) {
+    checkout.release_branch_as_version(1);
     let programs = install_withdrawal_during_wait(checkout, &checkout.path("repository"));
     let first_step = format!("export PATH='{}':$PATH", programs.display());
     let usual = json!({ PROMOTE: { "before_script": [first_step] } });
@@ -399,7 +402,7 @@ fn find_images(checkout: &Checkout, gitlab: &mut GitLab) {
     let repository = env.repository();
     commit_policy(
         checkout,
-        &env.policy_text(1).replace(&format!("{repository}\""), &format!("{repository}/*\"")),
+        &checkout.policy_for_branch(1).replace(&format!("{repository}\""), &format!("{repository}/*\"")),
     );
     let run = |packages: &str| {
         env.write(
