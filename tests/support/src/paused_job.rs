@@ -127,6 +127,8 @@ impl PausedJob<'_> {
     fn reset(&self) {
         // With the cache of an earlier run, the command would skip requests.
         let _ = std::fs::remove_dir_all(self.env.path(".cache"));
+        // With the record of an earlier write, it would wait a minute for a tag that is deleted below.
+        let _ = std::fs::remove_dir_all(self.env.path(".local/state/quorate/new-images"));
         self.tags.iter().for_each(|(tag, index)| self.set_tag(tag, *index));
         self.registry.clear_requests();
     }
