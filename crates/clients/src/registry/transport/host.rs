@@ -92,7 +92,7 @@ pub(in crate::registry) struct RegistryHost {
     authentication: Mutex<Option<Authentication>>,
     /// Whether the last response of the registry came over HTTP/2.
     pub(super) uses_http2: AtomicBool,
-    /// Whether any attempt of a request has failed in this run, or the run has waited for late content.
+    /// The number of calls of [`Self::record_pause`] in this run.
     pauses: AtomicU64,
     /// When the registry last returned any status. Later runs share this time.
     pub(super) last_answer: Arc<Mutex<Option<Instant>>>,
