@@ -70,7 +70,10 @@ pub(crate) fn is_login_failure(messages: &str) -> bool {
 }
 
 pub(crate) fn is_certificate_failure(messages: &str) -> bool {
-    CERTIFICATE_FAILURES.iter().any(|failure| messages.contains(failure))
+    // The name of a host or repository can have the word too.
+    let is_address = |word: &&str| word.contains(['/', '@']) || word.trim_end_matches('.').contains('.');
+    let words: Vec<&str> = messages.split_whitespace().filter(|word| !is_address(word)).collect();
+    CERTIFICATE_FAILURES.iter().any(|failure| words.join(" ").contains(failure))
 }
 
 /// The output of a request that asks the user nothing. `GIT_ASKPASS` stays, because Jenkins passes a login through it.
@@ -129,4 +132,23 @@ async fn run_ls_remote(url: &str, time_limit: Duration) -> Result<GitListing, Er
     let tags =
         tags.map_err(|error| Error::undecided("`git` printed no list of git tags").caused_by(error))?;
     Ok(GitListing { tags, is_empty })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_of_a_repository_for_certificates_is_no_certificate_failure() {
+        let fails_with = |cause: &str| {
+            let address = "https://certificates.example/acme/certificate-manager/";
+            is_certificate_failure(&format!("fatal: unable to access '{address}': {cause}"))
+        };
+
+        assert!(!fails_with("The requested URL returned error: 503"));
+        assert!(!fails_with("Could not resolve host: certificates.example"));
+        assert!(fails_with("server certificate verification failed. CAfile: none CRLfile: none"));
+        assert!(fails_with("SSL certificate problem: self-signed certificate"));
+        assert!(fails_with("Problem with the SSL CA cert (path? access rights?)"));
+    }
 }
