@@ -11,9 +11,10 @@ use quorate_image::release::{ReleaseRequirements, RequiredPlatforms};
 use quorate_system::files::build_outputs;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
-use quorate_types::oci::{Tag, annotation};
+use quorate_types::oci::{NixSystem, Tag, annotation};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::ImageRule;
+use quorate_verify::policy::decision::promotion::parse_version_in_candidate_tag;
 use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 
 use super::source_options::{SelectedSources, SourceOptions};
@@ -182,12 +183,9 @@ impl AssembleOptions<'_> {
 
 /// Whether a tag is a version, or the candidate of one, such as `git-v1.4.2`.
 fn is_for_version(tag: &Tag, rules: &[&ImageRule]) -> bool {
-    // Without a dot, the digits can be those of a commit.
-    let git_tag = tag.as_str().strip_prefix("git-").filter(|rest| rest.contains('.'));
-    match git_tag.and_then(|name| name.parse().ok()) {
-        Some(git_tag) => find_tag_role(&git_tag, &[]) == TagRole::Version,
-        None => find_tag_role(tag, rules) == TagRole::Version,
-    }
+    let is_candidate = rules.iter().any(|rule| parse_version_in_candidate_tag(tag, rule).is_some())
+        && NixSystem::from_tag_suffix(tag.as_str()).is_none();
+    is_candidate || find_tag_role(tag, rules) == TagRole::Version
 }
 
 fn invalid_annotation_error(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {

@@ -82,7 +82,7 @@ fn the_policy_of_the_folder_only_applies_to_release_tags() {
     for preview in ["pr-12", "1.4.2-amd64", "git-5f1c2d9", "git-1234567", "git-v1.4.2-amd64"] {
         assert_eq!(assemble(preview, &["one-amd64"]).exits(0).stderr, "");
     }
-    for version in ["v1.4.2", "git-v1.4.2", "git-1.5.0-rc.1"] {
+    for version in ["v1.4.2", "git-v1.4.2", "git-1.5.0-rc.1", "git-v1.4.2-alpine"] {
         assemble(version, &["one-amd64"]).exits(1).notes("platform-missing");
     }
     assemble("git-v1.4.2", &["one-amd64", "one-arm64"]).exits(0);

@@ -20,7 +20,7 @@ pub fn parse_commit_in_candidate_tag(tag: &Tag) -> Option<&str> {
 }
 
 /// The version in a candidate tag such as `git-v1.4.2` or `git-web-v1.4.2-alpine`, which names it even before its first vote.
-pub(super) fn parse_version_in_candidate_tag(tag: &Tag, rule: &ImageRule) -> Option<ReleaseVersion> {
+pub fn parse_version_in_candidate_tag(tag: &Tag, rule: &ImageRule) -> Option<ReleaseVersion> {
     let name = tag.as_str().strip_prefix("git-")?;
     let rest = rule.git_tags.strip_prefix_in_image_tag(name).unwrap_or(name);
     // `git describe` names a later commit after the last git tag, as in `v1.4.2-3-g5f1c2d9`.
