@@ -119,7 +119,7 @@ fn release_after_late_votes([gitea, modules, runner, node, bwrap, buildkit, ..]:
     project.adopt_quorate(&["--platform=amd64"]);
     add_earlier_job(&project.checkout().join(WORKFLOW), "build-amd64", "actions/upload-artifact@v3");
     use_stand_ins(&project.checkout().join(WORKFLOW));
-    project.edit(WORKFLOW, "--wait 2h", "--wait 1s");
+    project.edit(WORKFLOW, "wait=2h", "wait=1s");
     project.edit(WORKFLOW, SCHEDULE, NO_SCHEDULE);
 
     let first = project.release_as_bot("1.0.0");
@@ -216,7 +216,7 @@ fn follow_later_steps([gitea, modules, runner, node, bwrap, buildkit, ..]: [&Pat
     let mut project = ForgeProject::create(&gitea, buildkit);
     project.write("Dockerfile", "FROM scratch\nCOPY message /\n");
     project.adopt_quorate(&["--platform=amd64"]);
-    project.edit(WORKFLOW, "--wait 2h", "--wait 1s");
+    project.edit(WORKFLOW, "wait=2h", "wait=1s");
     project.replace_token_of_init();
     let first = project.push_version("1.0.0");
     project.finish_release(&first, "1.0.0", ProjectRepository);
@@ -279,7 +279,7 @@ impl<'a> ForgeProject<'a> {
         self.edit(WORKFLOW, "needs: [image-amd64]", "needs: [image-amd64, image-arm64]");
         self.edit(WORKFLOW, "--suffix amd64", "--suffix amd64,arm64");
         // The second builder now votes while the job waits.
-        self.edit(WORKFLOW, "--wait 1s", "--wait 2h");
+        self.edit(WORKFLOW, "wait=1s", "wait=2h");
     }
 
     /// Creates the branch `hotfix` at 1.0.0. The owner of the second builder adds it to the check of the source.

@@ -120,8 +120,10 @@ jobs:
           candidate="$CANDIDATE${REF_SUFFIX-}" failed=0
           releases="$candidate $COMMIT"
           if [ "$TASK" = late-votes ]; then releases="$(late-votes list __repository__ __commit_prefix__)" || failed=$?; fi #if has_late_votes
+          # Only a build waits for votes. The wait of the other tasks outlasts an outage.
+          if [ "$TASK" = build ]; then wait=2h; else wait=5m; fi
           while read -r image commit tags _ && [ -n "$image" ]; do
-            quorate promote "$image" --expect-commit "$commit" ${tags:+"--tag=$tags"} --wait 2h || failed=$?
+            quorate promote "$image" --expect-commit "$commit" ${tags:+"--tag=$tags"} --wait "$wait" || failed=$?
           done <<<"$releases"
           if [ "$TASK" != build ] || [ "$failed" = 0 ]; then exit "$failed"; fi #if has_late_votes
           if late-votes is-pending "$candidate" "$COMMIT"; then echo PENDING=true >>"$GITHUB_ENV"; exit 0; fi #if allows_pending
