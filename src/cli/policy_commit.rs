@@ -3,7 +3,9 @@
 use std::path::Path;
 
 use quorate_system::ci::git;
-use quorate_system::policy_source::{CheckoutFolders, list_default_branch_commits, read_committed_policy};
+use quorate_system::policy_source::{
+    CheckoutFolders, CommitFiles, list_default_branch_commits, read_committed_policy,
+};
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::CommitHash;
 
@@ -29,7 +31,7 @@ pub(super) async fn find_other_policy_commit(path: &Path, current: Digest) -> Po
     let copies = branches.pop().filter(|_| branches.is_empty()).unwrap_or_default();
     let head = git::find_head_commit().await;
     for commit in copies.into_iter().chain(head) {
-        let read = read_committed_policy(checkout.at(&commit), path).await;
+        let read = read_committed_policy(CommitFiles::in_checkout(&checkout, &commit), path).await;
         if read.is_ok_and(|committed| committed.policy.digest() != current) {
             return PolicyCommit::Found(commit);
         }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_clients::registry::Registry;
-use quorate_system::ci::origin::find_ci_system;
+use quorate_system::ci::origin::{find_ci_system, find_git_tag_of_job};
 use quorate_system::files::{self, PolicyWithFiles};
 use quorate_system::policy_source::{FetchFailure, PolicySource, find_git_tag_of_policy, has_origin};
 use quorate_types::error::Error;
@@ -184,9 +184,14 @@ impl PolicyRequest<'_> {
             Ok(Some(git_tag)) => to_printable_line(&git_tag),
             Ok(None) => return Ok(()),
             Err(why) => {
-                session.warn(&to_printable_line(&format!(
-                    "`{shown}` may be the outdated policy of a git tag: {why}"
-                )));
+                let doubt =
+                    to_printable_line(&format!("`{shown}` may be the outdated policy of a git tag: {why}"));
+                if find_git_tag_of_job().await.is_some() {
+                    return Err(Error::undecided(doubt).hint(
+                        "let git read the checkout, and use `--fetch-policy`. A job without git can pin the policy with `--policy-digest`",
+                    ));
+                }
+                session.warn(&doubt);
                 return Ok(());
             }
         };

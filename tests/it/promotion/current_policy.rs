@@ -363,6 +363,26 @@ quorate verify server1.example/acme/app:git-10 --fetch-policy
 }
 
 #[test]
+fn the_job_of_a_git_tag_stops_if_git_cannot_read_its_checkout() {
+    const DOUBT: &str = "may be the outdated policy of a git tag";
+    const JOB: &str = "export GITLAB_CI=true CI_COMMIT_TAG=v1 CI_COMMIT_SHA=$(git rev-parse HEAD)";
+    let (project, _) = start_with_laptop();
+    let verify = |start: &str, options: &str| {
+        project.run(&format!("{start} quorate verify APP:git-10 --trusted-root $HOME/root.json {options}"))
+    };
+    project.run("mkdir ../bin; ln -s $(command -v quorate) ../bin; echo damaged >../index").exits(0);
+
+    for fault in ["PATH=$PWD/../bin", "GIT_INDEX_FILE=$PWD/../index"] {
+        let in_job = format!("{JOB}; pin=$(quorate policy check | sed -n '1s/policy //p'); {fault}");
+        verify(&in_job, "--policy quorate.toml").exits(3).notes(DOUBT);
+
+        verify(&in_job, "--policy quorate.toml --policy-digest $pin").exits(0);
+        verify(&in_job, "--policy ../quorate.toml").exits(0);
+        verify(fault, "--policy quorate.toml").exits(0).notes(DOUBT);
+    }
+}
+
+#[test]
 fn a_git_tag_at_the_default_branch_has_the_current_policy() {
     const VERIFY: &str = "quorate verify APP:git-10 --policy quorate.toml";
     let (project, _) = start_with_laptop();

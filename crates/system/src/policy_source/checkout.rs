@@ -5,12 +5,13 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_types::error::Error;
-use quorate_verify::attestation::CommitHash;
 
-use super::commit_files::CommitFiles;
 use super::to_git_error;
 use crate::ci::git;
 use crate::files;
+
+pub(super) const UNREADABLE_CHECKOUT: &str =
+    "this folder is in a git checkout, but `git` is not installed, or does not recognise the checkout";
 
 /// The folders of the current checkout, as absolute paths without links.
 pub struct CheckoutFolders {
@@ -47,10 +48,8 @@ impl CheckoutFolders {
     /// Like [`Self::find`], but a checkout that git does not recognise is an error. Its policy may be that of a git tag.
     pub(super) async fn find_readable() -> Result<Option<Self>, Error> {
         match Self::find().await.map_err(to_git_error)? {
-            None if has_git_folder() => Err(Error::invalid_request(
-                "this folder is in a git checkout, but `git` is not installed, or does not recognise the checkout",
-            )
-            .hint("install git, and check that `git status` works here")),
+            None if find_folder_with_git_data().is_some() => Err(Error::invalid_request(UNREADABLE_CHECKOUT)
+                .hint("install git, and check that `git status` works here")),
             found => Ok(found),
         }
     }
@@ -63,10 +62,6 @@ impl CheckoutFolders {
             ))
             .hint("run the command in a clone of the project, or name a file with only `--policy FILE`")
         })
-    }
-
-    pub fn at<'a>(&'a self, commit: &'a CommitHash) -> CommitFiles<'a> {
-        CommitFiles::in_checkout(self, commit)
     }
 
     /// The folder with the objects, which the work trees of one repository share.
@@ -83,9 +78,7 @@ impl CheckoutFolders {
                 place.starts_with(&self.repository) || place.starts_with(self.root.join(".git"));
             place.starts_with(&self.root) && *place != self.root && !is_git_data
         };
-        let resolve_folder =
-            |place: &Path| Some(place.parent()?.canonicalize().ok()?.join(place.file_name()?));
-        let mut places = path.ancestors().filter_map(resolve_folder).chain(path.canonicalize());
+        let mut places = path.ancestors().filter_map(resolve_folder_of).chain(path.canonicalize());
         places.any(|place| is_in_work_tree(&place))
     }
 
@@ -107,14 +100,20 @@ async fn read_git_path(arguments: &[&str]) -> Result<PathBuf, String> {
     Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).into())
 }
 
-/// Whether the current folder, or a folder above it, has an entry `.git`. It runs no program.
-pub(super) fn has_git_folder() -> bool {
+/// The path without the links in its folder. Its last part can still be a link.
+pub(super) fn resolve_folder_of(place: &Path) -> Option<PathBuf> {
+    Some(place.parent()?.canonicalize().ok()?.join(place.file_name()?))
+}
+
+/// The current folder, or the nearest folder above it, that has an entry `.git`. It runs no program.
+pub(super) fn find_folder_with_git_data() -> Option<PathBuf> {
     let ceilings = std::env::var_os("GIT_CEILING_DIRECTORIES").unwrap_or_default();
     let ceilings: Vec<PathBuf> =
         std::env::split_paths(&ceilings).flat_map(|path| path.canonicalize()).collect();
 
-    let Ok(current) = std::env::current_dir() else { return false };
+    let current = std::env::current_dir().ok()?;
     let is_searched =
         |folder: &&Path| *folder == current || !ceilings.iter().any(|ceiling| ceiling == folder);
-    current.ancestors().take_while(is_searched).any(|folder| !files::is_absent(&folder.join(".git")))
+    let mut searched = current.ancestors().take_while(is_searched);
+    searched.find(|folder| !files::is_absent(&folder.join(".git"))).map(Path::to_owned)
 }

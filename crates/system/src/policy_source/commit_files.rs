@@ -64,7 +64,7 @@ enum PathEntry {
 }
 
 impl<'a> CommitFiles<'a> {
-    pub(super) fn in_checkout(checkout: &'a CheckoutFolders, commit: &'a CommitHash) -> Self {
+    pub fn in_checkout(checkout: &'a CheckoutFolders, commit: &'a CommitHash) -> Self {
         Self { checkout, commit, name: None, fetched: None }
     }
 

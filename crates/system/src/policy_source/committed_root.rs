@@ -51,7 +51,7 @@ async fn depends_on_checked_out_commit(named: CommitFiles<'_>, path: &Path) -> R
     // A link that is in no commit can lead to a checked-out file too.
     let on_disk = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     for path in [path, &on_disk] {
-        let end = named.checkout.at(&head).follow_path(path).await?;
+        let end = CommitFiles::in_checkout(named.checkout, &head).follow_path(path).await?;
         if matches!(end, PathEnd::File { .. }) || end != named.follow_path(path).await? {
             return Ok(true);
         }

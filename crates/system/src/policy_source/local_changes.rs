@@ -69,7 +69,7 @@ async fn is_uncommitted(used: CommitFiles<'_>, path: &Path) -> Result<bool, Erro
     }
 
     let Some(head) = git::find_head_commit().await else { return Ok(true) };
-    Ok(!is_equal(used.checkout.at(&head).read(path).await?))
+    Ok(!is_equal(CommitFiles::in_checkout(used.checkout, &head).read(path).await?))
 }
 
 /// Whether the commit `tip` has changed one of the files since it left the remote's history, and the remote has another content.
@@ -87,7 +87,9 @@ async fn has_unpushed_change(
     }
 
     // The IDs are enough, because a partial clone may lack the content. A file that cannot be found may differ.
-    let find = async |commit: &CommitHash, path: &Path| used.checkout.at(commit).follow_path(path).await.ok();
+    let find = async |commit: &CommitHash, path: &Path| {
+        CommitFiles::in_checkout(used.checkout, commit).follow_path(path).await.ok()
+    };
     for path in paths {
         let own = find(tip, path).await;
         // A forge can merge a change as another commit.

@@ -90,7 +90,9 @@ impl PolicySource {
     pub fn commit_files(&self) -> Option<CommitFiles<'_>> {
         match self {
             Self::Disk => None,
-            Self::Commit(checkout, named) => Some(checkout.at(&named.commit).with_name(named.branch_name())),
+            Self::Commit(checkout, named) => {
+                Some(CommitFiles::in_checkout(checkout, &named.commit).with_name(named.branch_name()))
+            }
             Self::Remote(fetched) => Some(fetched.files()),
         }
     }
@@ -120,7 +122,9 @@ impl PolicySource {
     pub async fn list_local_changes(&self, paths: &[PathBuf]) -> Result<Vec<LocalChange>, Error> {
         let (commit, git_ref) = match self {
             Self::Disk => return Ok(Vec::new()),
-            Self::Commit(checkout, named) => (checkout.at(&named.commit), named.git_ref.clone()),
+            Self::Commit(checkout, named) => {
+                (CommitFiles::in_checkout(checkout, &named.commit), named.git_ref.clone())
+            }
             Self::Remote(fetched) => (fetched.files(), Some(format!("refs/remotes/{}", fetched.name()))),
         };
         Box::pin(local_changes::list_local_changes(commit, git_ref.as_deref(), paths)).await

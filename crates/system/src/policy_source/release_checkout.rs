@@ -1,29 +1,35 @@
 //! Whether a policy on the disk belongs to the checked-out release, which must not judge itself (invariant 9).
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_verify::attestation::CommitHash;
 
-use super::checkout::{CheckoutFolders, has_git_folder};
+use super::checkout::{CheckoutFolders, UNREADABLE_CHECKOUT, find_folder_with_git_data, resolve_folder_of};
 use crate::ci::{git, origin};
 
 /// The git tag at which the current checkout is detached, if `policy` is one of its tracked files. `None` also if the default
-/// branch is at that commit, and if `git` is not installed.
+/// branch is at that commit.
 ///
 /// # Errors
-/// The reason as text, when `git` fails.
+/// The reason as text, if `policy` is inside a checkout that `git` cannot read.
 pub async fn find_git_tag_of_policy(policy: &Path) -> Result<Option<String>, String> {
-    if !has_git_folder() {
+    let Some(top) = find_folder_with_git_data() else { return Ok(None) };
+    let places = list_places_below(&top, policy);
+    if places.is_empty() {
         return Ok(None);
     }
-    let Some(checkout) = CheckoutFolders::find().await? else { return Ok(None) };
-    if git::find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await?.is_some()
-        || !is_tracked(&checkout, policy).await
+
+    let checkout = CheckoutFolders::find().await?.ok_or(UNREADABLE_CHECKOUT)?;
+    let is_in_inner_checkout =
+        policy.canonicalize().is_ok_and(|target| target.starts_with(&top) && !checkout.contains(&target));
+    if is_in_inner_checkout
+        || git::find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await?.is_some()
+        || !is_any_tracked(&places).await?
     {
         return Ok(None);
     }
 
-    let Some(head) = git::find_head_commit().await else { return Ok(None) };
+    let head = git::find_head_commit().await.ok_or("`git` cannot read the checked-out commit")?;
     // Some jobs fetch only the commit of their git tag.
     let of_job = origin::find_git_tag_of_job().await.filter(|job| job.commit == head).map(|job| job.name);
     let of_checkout = git::list_tags_of_head(&head).await.pop();
@@ -33,20 +39,17 @@ pub async fn find_git_tag_of_policy(policy: &Path) -> Result<Option<String>, Str
     Ok((!is_default_branch_at(&head).await?).then_some(git_tag))
 }
 
-/// Whether the checkout tracks the path, or the file to which its links lead. A further checkout inside it has its own files.
-async fn is_tracked(checkout: &CheckoutFolders, path: &Path) -> bool {
-    let Ok(target) = path.canonicalize() else { return false };
-    if target.starts_with(&checkout.root) && !checkout.contains(&target) {
-        return false;
-    }
+/// The file to which `path` leads and each link in `path`, as far as they are below the folder `top`.
+fn list_places_below(top: &Path, path: &Path) -> Vec<PathBuf> {
+    let path = Path::new(".").join(path);
+    let Ok(target) = path.canonicalize() else { return Vec::new() };
+    let links = path.ancestors().filter(|place| place.is_symlink()).filter_map(resolve_folder_of);
+    links.chain([target]).filter(|place| place.starts_with(top)).collect()
+}
 
-    for path in [path, &target] {
-        let mut list = git::new_git_command(&["--literal-pathspecs", "ls-files", "--error-unmatch", "--"]);
-        if git::read_offline(list.arg(path)).await.is_ok() {
-            return true;
-        }
-    }
-    false
+async fn is_any_tracked(paths: &[PathBuf]) -> Result<bool, String> {
+    let mut list = git::new_git_command(&["--literal-pathspecs", "ls-files", "--"]);
+    Ok(!git::read_offline(list.args(paths)).await?.is_empty())
 }
 
 /// A contributor can push a branch `master` beside `main`, so each branch that could be the default must be at the commit.

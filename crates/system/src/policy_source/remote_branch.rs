@@ -224,7 +224,9 @@ impl FetchedCommit {
     }
 
     pub(super) fn files(&self) -> CommitFiles<'_> {
-        self.source.checkout.at(&self.commit).with_name(Some(&self.name)).with_download(self)
+        CommitFiles::in_checkout(&self.source.checkout, &self.commit)
+            .with_name(Some(&self.name))
+            .with_download(self)
     }
 
     /// The commit that the branch has by now.
