@@ -31,9 +31,10 @@ in
       description = "The package with the program `quorate`.";
     };
     policyFile = lib.mkOption {
-      type = types.path;
+      type = types.nullOr types.path;
+      default = null;
       example = lib.literalExpression ''"''${./policy}/quorate.toml"'';
-      description = "The policy. The public keys that it names are relative to its folder.";
+      description = "A reviewed copy of the policy, with its public keys in the same folder. Without it, `extraArgs` needs `--source`.";
     };
     keyFile = lib.mkOption {
       type = secretFile;
@@ -54,8 +55,11 @@ in
       type = types.listOf types.str;
       default = [ ];
       example = [
-        "--platform"
-        "amd64,arm64"
+        "ghcr.io/acme/app"
+        "--source"
+        "https://github.com/acme/app"
+        "--package"
+        "image"
       ];
       description = "Further arguments of `quorate rebuild`.";
     };
@@ -77,11 +81,12 @@ in
       wants = [ "network-online.target" ];
       after = [ "network-online.target" ];
       path = [
-        config.nix.package
         pkgs.bash
         pkgs.bubblewrap
         pkgs.git
         pkgs.gnupg
+        # The Nix of the machine may be Lix, with which `rebuild` builds for no vote.
+        pkgs.nix
         pkgs.openssh
         pkgs.util-linux
       ];
@@ -95,11 +100,10 @@ in
           [
             "${cfg.package}/bin/quorate"
             "rebuild"
-            "--policy"
-            "${cfg.policyFile}"
             "--every"
             cfg.interval
           ]
+          ++ lib.optional (cfg.policyFile != null) "--policy=${cfg.policyFile}"
           ++ cfg.extraArgs
         );
         LoadCredential = [ "key:${cfg.keyFile}" ] ++ lib.optional hasLogin "auth.json:${cfg.registryAuthFile}";
@@ -114,7 +118,7 @@ in
         PrivateTmp = true;
         ProtectHome = true;
         ProtectSystem = "strict";
-        # `rebuild` ends its build itself. It would take a signal from systemd to the build for a failure, and wait an hour.
+        # `rebuild` ends its build itself. It would take a signal from systemd to the build for a failure.
         KillMode = "mixed";
         # A build that runs out of memory only fails itself.
         OOMPolicy = "continue";

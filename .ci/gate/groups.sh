@@ -7,6 +7,8 @@ readonly SIGSTORE_SERVERS='fulcio ct-log rekor-server timestamp-server'
 # The Nix of Debian 13 and of Debian unstable, and the tools that unpack them.
 readonly NEWER_NIX='debian-keys patchelf stable-nix current-nix'
 
+readonly WITHOUT_ACCOUNTS=(--skip _as_root --skip _subordinate_ids)
+
 # The other tools of each group, by their names in `install_peer`, `.ci/conda.txt` or `.ci/debian.txt`. A test in
 # `tests/peers` only finds the peers of its group, and fails if it lacks one.
 declare -rA GROUP_TOOLS=(
@@ -19,9 +21,9 @@ declare -rA GROUP_TOOLS=(
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
         nix $NEWER_NIX nix2container nix2container-data musl-gcc bwrap just mandoc runc newuidmap vault
         rekor-v1 trillian tar-entries redis-server softhsm2-util pkcs11-tool"
-    [forge]='golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
-        buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip unzip wget ssh-keygen buildx nix2container
-        nix2container-data rekor-server timestamp-server'
+    [forge]="golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
+        buildkit runc bwrap newuidmap mount nix $NEWER_NIX skopeo cosign git-lfs rsync zip unzip wget ssh-keygen buildx nix2container
+        nix2container-data rekor-server timestamp-server"
     [dockerfiles]="golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
         mount nix $NEWER_NIX nix2container skopeo git-lfs mmdebstrap base-images go other-go dpkg rpm zip jar ssh-keygen gpg
         dbus-uuidgen ko goreleaser dockerfile-parser docker-engine buildx busybox ip"
@@ -125,39 +127,44 @@ run_group_histories() {
     stage small-world check_all_small_worlds
 }
 
-# Repeats tests with each newer Nix. The tests of other accounts are left out, because they only find the Nix of the machine:
-# repeat_with_newer_nix FILTER…
-repeat_with_newer_nix() {
+# Runs tests with each newer Nix, which `rebuild` needs for a vote: run_with_each_newer_nix FILTER…
+run_with_each_newer_nix() {
     local peer
-    for peer in stable-nix current-nix; do stage "$group-$peer" run_with_nix "$peer" "$@"; done
+    for peer in stable-nix current-nix; do stage "$group-$peer" with_nix "$peer" run_own_account_tests "$@"; done
 }
 
-# run_with_nix PEER FILTER…
-run_with_nix() {
-    local filter
+# with_nix PEER COMMAND…
+with_nix() {
     PATH="$(dirname "$(<"$scratch/peers/$1")"):$PATH"
-    for filter in "${@:2}"; do run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip _subordinate_ids "$filter"; done
+    "${@:2}"
+}
+
+# run_own_account_tests FILTER…
+run_own_account_tests() {
+    local filter
+    for filter in "$@"; do run_peer_tests --test-threads "$PEER_TEST_THREADS" "${WITHOUT_ACCOUNTS[@]}" "$filter"; done
 }
 
 run_group_peers() {
     prepare_peer_tests
-    stage peers run_peer_tests --test-threads "$PEER_TEST_THREADS"
-    repeat_with_newer_nix nix:: nix_caches:: installables:: tutorial::
+    stage peers run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip installables:: --skip tutorial::
+    run_with_each_newer_nix nix:: nix_caches:: installables:: tutorial::
 }
 
 run_group_forge() {
     prepare_peer_tests
-    stage forge run_peer_tests --test-threads "$PEER_TEST_THREADS"
+    stage forge with_nix current-nix run_peer_tests --test-threads "$PEER_TEST_THREADS"
 }
 
 run_group_dockerfiles() {
-    local without_accounts=(--skip _as_root --skip _subordinate_ids)
+    local flakes=(rebuild_{flake,store,machines,isolation,sources,space}::)
     prepare_peer_tests
-    stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles:: --skip runners:: "${without_accounts[@]}"
-    stage root-account with_root _as_root
-    stage other-accounts with_root _subordinate_ids
-    repeat_with_newer_nix rebuild_{flake,store,machines,isolation,sources,space}::
-    stage dockerfiles run_peer_tests dockerfiles:: "${without_accounts[@]}"
+    stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles:: --skip runners:: \
+        "${flakes[@]/#/--skip=}" "${WITHOUT_ACCOUNTS[@]}"
+    stage root-account with_nix current-nix with_root _as_root
+    stage other-accounts with_nix current-nix with_root _subordinate_ids
+    run_with_each_newer_nix "${flakes[@]}"
+    stage dockerfiles run_peer_tests dockerfiles:: "${WITHOUT_ACCOUNTS[@]}"
     stage runners with_docker_engine runners::
 }
 

@@ -1,6 +1,6 @@
 # The container `build` has no secret. The container `sign` starts after it has ended.
 #
-#   kubectl create configmap rebuild-policy --from-file=quorate.toml --from-file=allowed_signers   # and each key file of the policy
+#   kubectl create configmap rebuild-signers --from-file=allowed_signers
 #   kubectl create secret generic rebuild --from-file=basement.key --from-file=auth.json
 apiVersion: batch/v1
 kind: CronJob
@@ -28,12 +28,12 @@ spec:
               # After a failed build (exit code 3) or a finding (1), the other builds still get their votes. The
               # container `sign` then fails the Job.
               args:
-                - quorate rebuild --policy policy/quorate.toml --builder basement --ref 'refs/tags/*' --signed-by policy/allowed_signers --on-branch main --build-only builds --build 'sh ./build' || { test $? != 2 && touch outcome/failed; }
+                - quorate rebuild ghcr.io/acme/app --source https://github.com/acme/app --builder basement --ref 'refs/tags/*' --signed-by signers/allowed_signers --build-only builds --build 'sh ./build' || { test $? != 2 && touch outcome/failed; }
               securityContext: &restricted
                 allowPrivilegeEscalation: false
                 capabilities: { drop: [ALL] }
               volumeMounts:
-                - { name: policy, mountPath: /policy, readOnly: true }
+                - { name: signers, mountPath: /signers, readOnly: true }
                 - { name: builds, mountPath: /builds }
                 - { name: outcome, mountPath: /outcome }
           containers:
@@ -42,18 +42,18 @@ spec:
               workingDir: /
               command: [sh, -c]
               args:
-                - quorate rebuild --policy policy/quorate.toml --builder basement --ref 'refs/tags/*' --signed-by policy/allowed_signers --on-branch main --sign-only builds --key secrets/basement.key && test ! -e outcome/failed
+                - quorate rebuild ghcr.io/acme/app --source https://github.com/acme/app --builder basement --ref 'refs/tags/*' --signed-by signers/allowed_signers --sign-only builds --key secrets/basement.key && test ! -e outcome/failed
               env:
                 - { name: REGISTRY_AUTH_FILE, value: /secrets/auth.json }
               securityContext: *restricted
               volumeMounts:
-                - { name: policy, mountPath: /policy, readOnly: true }
+                - { name: signers, mountPath: /signers, readOnly: true }
                 - { name: builds, mountPath: /builds, readOnly: true }
                 - { name: outcome, mountPath: /outcome, readOnly: true }
                 - { name: secrets, mountPath: /secrets, readOnly: true }
                 - { name: state, mountPath: /state }
           volumes:
-            - { name: policy, configMap: { name: rebuild-policy } }
+            - { name: signers, configMap: { name: rebuild-signers } }
             - { name: builds, emptyDir: {} }
             - { name: outcome, emptyDir: {} }
             - { name: secrets, secret: { secretName: rebuild } }

@@ -1,4 +1,4 @@
-# .gitea/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
+# .gitea/workflows/rebuild.yml of a repository with the files `quorate` and `allowed_signers`.
 # It rebuilds a flake, with a runner for each platform. So it also needs the program for arm64, as `quorate-arm64`.
 # All runners need bash, find, git, node, ssh-keygen and GNU tar.
 # `linux-amd64` and `linux-arm64` also need Nix, and are other machines.
@@ -10,9 +10,9 @@ on:
 # A build can take the token of its job. Forgejo, and Gitea before 1.26, ignore this line: there, protect all branches and git tags.
 permissions: { contents: read }
 env:
-  QUORATE_POLICY: quorate.toml
+  IMAGE: ghcr.io/acme/app
+  QUORATE_REBUILD_SOURCE: https://github.com/acme/app
   QUORATE_BUILDER: basement
-  QUORATE_BUILD_PLATFORM: amd64,arm64
   # The package that the project's CI builds.
   QUORATE_REBUILD_PACKAGE: image
   QUORATE_REBUILD_REF: refs/tags/*
@@ -32,7 +32,7 @@ jobs:
       - id: plan
         run: |
           mkdir plan
-          if ./quorate rebuild --sign-only builds --work plan/work.json --dry-run; then
+          if ./quorate rebuild "$IMAGE" --sign-only builds --work plan/work.json --dry-run; then
             if grep -qF '"jobs":[]' plan/work.json; then echo idle=true >>"$GITHUB_OUTPUT"; fi
           fi
           test -s plan/work.json
@@ -63,7 +63,7 @@ jobs:
       - run: test "$(uname -m)" = x86_64 || mv quorate-arm64 quorate
       - run: |
           unset ACTIONS_RUNTIME_TOKEN GITEA_TOKEN GITHUB_TOKEN
-          exec ./quorate rebuild --build-only builds --work plan/work.json
+          exec ./quorate rebuild "$IMAGE" --build-only builds --work plan/work.json
         env:
           QUORATE_BUILD_PLATFORM: ${{ matrix.arch }}
       - id: pack
@@ -118,7 +118,7 @@ jobs:
             echo 'error: the archive of the build cannot be unpacked, or has a hard link or a special file' >&2
             exit 1
           fi
-      - run: ./quorate rebuild --sign-only builds --key env:BUILDER_KEY
+      - run: ./quorate rebuild "$IMAGE" --sign-only builds --key env:BUILDER_KEY
         env:
           QUORATE_CREDS_ENV: git.example=LOGIN
           LOGIN: ${{ secrets.VOTES_LOGIN }}

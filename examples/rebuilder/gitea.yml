@@ -1,4 +1,4 @@
-# .gitea/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
+# .gitea/workflows/rebuild.yml of a repository with the files `quorate` and `allowed_signers`.
 # Both runners need bash, find, git, node, ssh-keygen and GNU tar.
 # `linux-amd64` also needs Docker or BuildKit, and is another machine.
 name: second builder
@@ -9,9 +9,9 @@ on:
 # A build can take the token of its job. Forgejo, and Gitea before 1.26, ignore this line: there, protect all branches and git tags.
 permissions: { contents: read }
 env:
-  QUORATE_POLICY: quorate.toml
+  IMAGE: ghcr.io/acme/app
+  QUORATE_REBUILD_SOURCE: https://github.com/acme/app
   QUORATE_BUILDER: basement
-  QUORATE_BUILD_PLATFORM: amd64,arm64
   QUORATE_REBUILD_REF: refs/tags/*
   QUORATE_SIGNED_BY: allowed_signers
   QUORATE_VOTES_TO: git.example/home/votes
@@ -29,7 +29,7 @@ jobs:
       - id: plan
         run: |
           mkdir plan
-          if ./quorate rebuild --sign-only builds --work plan/work.json --dry-run; then
+          if ./quorate rebuild "$IMAGE" --sign-only builds --work plan/work.json --dry-run; then
             if grep -qF '"jobs":[]' plan/work.json; then echo idle=true >>"$GITHUB_OUTPUT"; fi
           fi
           test -s plan/work.json
@@ -49,7 +49,7 @@ jobs:
         with: { name: plan, path: plan }
       - run: |
           unset ACTIONS_RUNTIME_TOKEN GITEA_TOKEN GITHUB_TOKEN
-          exec ./quorate rebuild --build-only builds --work plan/work.json --build 'sh ./build-image'
+          exec ./quorate rebuild "$IMAGE" --build-only builds --work plan/work.json --build 'sh ./build-image'
       - if: always()
         run: mkdir -p builds results && tar -cf results/builds.tar --hard-dereference -C builds .
       - if: always()
@@ -82,7 +82,7 @@ jobs:
             echo 'error: the archive of the build cannot be unpacked, or has a hard link or a special file' >&2
             exit 1
           fi
-      - run: ./quorate rebuild --sign-only builds --key env:BUILDER_KEY
+      - run: ./quorate rebuild "$IMAGE" --sign-only builds --key env:BUILDER_KEY
         env:
           QUORATE_CREDS_ENV: git.example=LOGIN
           LOGIN: ${{ secrets.VOTES_LOGIN }}

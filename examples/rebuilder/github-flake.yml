@@ -1,4 +1,4 @@
-# .github/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
+# .github/workflows/rebuild.yml of a repository with the files `quorate` and `allowed_signers`.
 # It rebuilds a flake, with a runner for each platform. So it also needs the program for arm64, as `quorate-arm64`.
 name: second builder
 on:
@@ -8,9 +8,9 @@ on:
 concurrency: rebuild
 permissions: {}
 env:
-  QUORATE_POLICY: quorate.toml
+  IMAGE: registry.gitlab.com/acme/app
+  QUORATE_REBUILD_SOURCE: https://gitlab.com/acme/app
   QUORATE_BUILDER: basement
-  QUORATE_BUILD_PLATFORM: amd64,arm64
   # The package that the project's CI builds.
   QUORATE_REBUILD_PACKAGE: image
   QUORATE_REBUILD_REF: refs/tags/*
@@ -30,7 +30,7 @@ jobs:
       - id: plan
         run: |
           mkdir plan
-          if ./quorate rebuild --sign-only builds --work plan/work.json --dry-run; then
+          if ./quorate rebuild "$IMAGE" --sign-only builds --work plan/work.json --dry-run; then
             if grep -qF '"jobs":[]' plan/work.json; then echo idle=true >>"$GITHUB_OUTPUT"; fi
           fi
           test -s plan/work.json
@@ -64,7 +64,7 @@ jobs:
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       # The runner is logged in to Docker Hub, and `--build-only` refuses each login for the registry of the image.
       - run: docker logout
-      - run: ./quorate rebuild --build-only builds --work plan/work.json
+      - run: ./quorate rebuild "$IMAGE" --build-only builds --work plan/work.json
         env:
           QUORATE_BUILD_PLATFORM: ${{ matrix.arch }}
       - id: pack
@@ -113,7 +113,7 @@ jobs:
             echo 'error: the archive of the build cannot be unpacked, or has a hard link or a special file' >&2
             exit 1
           fi
-      - run: ./quorate rebuild --sign-only builds
+      - run: ./quorate rebuild "$IMAGE" --sign-only builds
         env:
           GITHUB_TOKEN: ${{ github.token }}
           QUORATE_BUILD_PLATFORM: ${{ matrix.arch }}

@@ -1,4 +1,4 @@
-# .github/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
+# .github/workflows/rebuild.yml of a repository with the files `quorate` and `allowed_signers`.
 name: second builder
 on:
   schedule:
@@ -7,9 +7,9 @@ on:
 concurrency: rebuild
 permissions: {}
 env:
-  QUORATE_POLICY: quorate.toml
+  IMAGE: registry.gitlab.com/acme/app
+  QUORATE_REBUILD_SOURCE: https://gitlab.com/acme/app
   QUORATE_BUILDER: basement
-  QUORATE_BUILD_PLATFORM: amd64,arm64
   QUORATE_REBUILD_REF: refs/tags/*
   QUORATE_SIGNED_BY: allowed_signers
   QUORATE_VOTES_TO: ghcr.io/home/votes
@@ -27,7 +27,7 @@ jobs:
       - id: plan
         run: |
           mkdir plan
-          if ./quorate rebuild --sign-only builds --work plan/work.json --dry-run; then
+          if ./quorate rebuild "$IMAGE" --sign-only builds --work plan/work.json --dry-run; then
             if grep -qF '"jobs":[]' plan/work.json; then echo idle=true >>"$GITHUB_OUTPUT"; fi
           fi
           test -s plan/work.json
@@ -47,7 +47,7 @@ jobs:
         with: { name: plan, path: plan }
       # The runner is logged in to Docker Hub, and `--build-only` refuses each login for the registry of the image.
       - run: docker logout
-      - run: ./quorate rebuild --build-only builds --work plan/work.json --build 'sh ./build-image'
+      - run: ./quorate rebuild "$IMAGE" --build-only builds --work plan/work.json --build 'sh ./build-image'
       - if: always()
         run: mkdir -p builds results && tar -cf results/builds.tar --hard-dereference -C builds .
       - if: always()
@@ -77,6 +77,6 @@ jobs:
             echo 'error: the archive of the build cannot be unpacked, or has a hard link or a special file' >&2
             exit 1
           fi
-      - run: ./quorate rebuild --sign-only builds
+      - run: ./quorate rebuild "$IMAGE" --sign-only builds
         env:
           GITHUB_TOKEN: ${{ github.token }}

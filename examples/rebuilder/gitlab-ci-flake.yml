@@ -1,4 +1,4 @@
-# .gitlab-ci.yml of a project with a pipeline schedule, and the files `quorate`, `quorate.toml` and `allowed_signers`.
+# .gitlab-ci.yml of a project with a pipeline schedule, and the files `quorate` and `allowed_signers`.
 # It rebuilds a flake, with a runner for each platform. So it also needs the program for arm64, as `quorate-arm64`.
 # Give the variable VOTES_LOGIN (`user:password`) the environment scope `quorate`, so that `build` does not get it.
 workflow:
@@ -6,9 +6,9 @@ workflow:
     - if: $CI_PIPELINE_SOURCE == "schedule"
 
 variables:
-  QUORATE_POLICY: quorate.toml
+  IMAGE: ghcr.io/acme/app
+  QUORATE_REBUILD_SOURCE: https://github.com/acme/app
   QUORATE_BUILDER: basement
-  QUORATE_BUILD_PLATFORM: amd64,arm64
   # The package that the project's CI builds.
   QUORATE_REBUILD_PACKAGE: image
   QUORATE_REBUILD_REF: refs/tags/*
@@ -32,7 +32,7 @@ plan:
   extends: .with-login
   script:
     # A refused release must not stop the other ones. The job `sign` reports it.
-    - ./quorate rebuild --sign-only builds --work work.json --dry-run || test -s work.json
+    - ./quorate rebuild "$IMAGE" --sign-only builds --work work.json --dry-run || test -s work.json
   artifacts: { paths: [work.json], expire_in: 1 day }
 
 build:
@@ -45,7 +45,7 @@ build:
     - test "$(uname -m)" = x86_64 || mv quorate-arm64 quorate
   script:
     - mkdir builds
-    - ./quorate rebuild --build-only builds --work work.json --platform "$ARCH"
+    - ./quorate rebuild "$IMAGE" --build-only builds --work work.json --platform "$ARCH"
   artifacts: { paths: [builds], when: always, expire_in: 1 day }
 
 # Each archive gets a job of its own. In a shared folder, one archive could write through the links of another.
@@ -73,4 +73,4 @@ sign:
         echo 'error: the artifact of the build has no results, or cannot be unpacked' >&2
         exit 1
       fi
-      ./quorate rebuild --sign-only "$download/builds" --platform "$ARCH"
+      ./quorate rebuild "$IMAGE" --sign-only "$download/builds" --platform "$ARCH"

@@ -1,13 +1,13 @@
-# .gitlab-ci.yml of a project with a pipeline schedule, and the files `quorate`, `quorate.toml` and `allowed_signers`.
+# .gitlab-ci.yml of a project with a pipeline schedule, and the files `quorate` and `allowed_signers`.
 # Give the variable VOTES_LOGIN (`user:password`) the environment scope `quorate`, so that `build` does not get it.
 workflow:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
 
 variables:
-  QUORATE_POLICY: quorate.toml
+  IMAGE: ghcr.io/acme/app
+  QUORATE_REBUILD_SOURCE: https://github.com/acme/app
   QUORATE_BUILDER: basement
-  QUORATE_BUILD_PLATFORM: amd64,arm64
   QUORATE_REBUILD_REF: refs/tags/*
   QUORATE_SIGNED_BY: allowed_signers
   QUORATE_VOTES_TO: registry.gitlab.com/home/votes
@@ -24,7 +24,7 @@ plan:
   extends: .with-login
   script:
     # A refused release must not stop the other ones. The job `sign` reports it.
-    - ./quorate rebuild --sign-only builds --work work.json --dry-run || test -s work.json
+    - ./quorate rebuild "$IMAGE" --sign-only builds --work work.json --dry-run || test -s work.json
   artifacts: { paths: [work.json], expire_in: 1 day }
 
 build:
@@ -35,7 +35,7 @@ build:
     - apk add coreutils git git-lfs gnupg openssh-keygen
   script:
     - mkdir builds
-    - ./quorate rebuild --build-only builds --work work.json --build 'sh ./build-image'
+    - ./quorate rebuild "$IMAGE" --build-only builds --work work.json --build 'sh ./build-image'
   artifacts: { paths: [builds], when: always, expire_in: 1 day }
 
 sign:
@@ -61,4 +61,4 @@ sign:
         echo 'error: the artifact of the build has no results, or cannot be unpacked' >&2
         exit 1
       fi
-      ./quorate rebuild --sign-only "$download/builds"
+      ./quorate rebuild "$IMAGE" --sign-only "$download/builds"

@@ -21,7 +21,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::option_files::{format_path, read_option_text};
 use super::policy_args::PolicySourceArgs;
-use super::service::ServiceArgs;
+use super::service::{RunResult, ServiceArgs};
 use super::session::CommandSession;
 use super::signing::require_secure_url;
 use super::timeouts;
@@ -104,7 +104,10 @@ impl CliCommand for MonitorArgs {
         self.service
             .run_once_or_repeat(
                 session,
-                async || self.run_once(session).await,
+                async || {
+                    let (output, metrics) = self.run_once(session).await?;
+                    Ok(RunResult { output, metrics, changes: None })
+                },
                 report::render_monitor_ended_json,
             )
             .await

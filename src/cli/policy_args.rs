@@ -146,7 +146,7 @@ impl PolicyFileArgs {
 }
 
 impl<Ref: Args> PolicySourceArgs<Ref> {
-    fn check_pinned_digest(&self, policy: Policy, path: &Path) -> Result<Policy, Error> {
+    pub(super) fn check_pinned_digest(&self, policy: Policy, path: &Path) -> Result<Policy, Error> {
         if let ValueOrAny(Some(pinned)) = self.policy_digest
             && pinned != policy.digest()
         {

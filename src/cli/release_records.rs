@@ -94,6 +94,7 @@ impl ReleaseRecordArgs {
             trust: &rules.trust,
             policy: Some(policy),
             policy_path: rules.policy_path(),
+            is_policy_unreviewed: false,
             only_public_source: false,
         };
         let (trust, addresses) = setup

@@ -76,6 +76,14 @@ impl TypedValueParser for SecretUrlParser {
     }
 }
 
+/// The result of one run of a command.
+pub(super) struct RunResult {
+    pub(super) output: CommandOutput,
+    pub(super) metrics: String,
+    /// The text that a service prints. Without it, the service prints the report after an error, and otherwise its last line.
+    pub(super) changes: Option<String>,
+}
+
 /// The content of the status pages. It is empty before the end of the first run.
 #[derive(Default)]
 struct StatusPages {
@@ -84,20 +92,18 @@ struct StatusPages {
 }
 
 impl ServiceArgs {
-    /// Runs a command once, or with `--every` until a signal. `run_once` also returns the metrics, and `final_document` is the last
-    /// JSON document of a service.
+    /// Runs a command once, or with `--every` until a signal. `final_document` is the last JSON document of a service.
     ///
     /// A service that has a wrong setting from its start ends with that error, because it would look healthy and do nothing.
     pub(super) async fn run_once_or_repeat(
         &self,
         session: &CommandSession,
-        mut run_once: impl AsyncFnMut() -> Result<(CommandOutput, String), Error>,
+        mut run_once: impl AsyncFnMut() -> Result<RunResult, Error>,
         final_document: impl FnOnce() -> Value,
     ) -> Result<CommandOutput, Error> {
         self.check_notification_url(session)?;
         let Some(every) = self.every else {
-            let (output, _metrics) = run_once().await?;
-            return Ok(output);
+            return Ok(run_once().await?.output);
         };
 
         let status_pages = Arc::new(Mutex::new(StatusPages::default()));
@@ -118,10 +124,10 @@ impl ServiceArgs {
         let mut is_first_run = true;
         loop {
             match run_once().await {
-                Ok((output, metrics)) => {
+                Ok(RunResult { output, metrics, changes }) => {
                     *lock(&status_pages) =
                         StatusPages { text: output.report.render_text(TextStyle { color: false }), metrics };
-                    print_run_result(&output, session)?;
+                    print_run_result(&output, changes, session)?;
                     if let Some(error) = &output.error {
                         session.printer.print_error(error);
                     }
@@ -208,16 +214,19 @@ fn status_page_handler(pages: Arc<Mutex<StatusPages>>) -> RequestHandler {
 }
 
 /// Prints the result of one of several runs: a line of JSON, or the findings.
-fn print_run_result(output: &CommandOutput, session: &CommandSession) -> Result<(), Error> {
+fn print_run_result(
+    output: &CommandOutput,
+    changes: Option<String>,
+    session: &CommandSession,
+) -> Result<(), Error> {
     let text = match session.options.output {
         OutputFormat::Json => output.report.render_json().to_string(),
         OutputFormat::Text if output.error.is_none() => {
-            session
-                .printer
-                .print_message(output.report.render_text(session.style()).lines().last().unwrap_or_default());
+            let last_line = || output.report.render_text(session.style()).lines().last().map(str::to_owned);
+            session.printer.print_message(&changes.or_else(last_line).unwrap_or_default());
             return Ok(());
         }
-        OutputFormat::Text => output.report.render_text(session.style()),
+        OutputFormat::Text => changes.unwrap_or_else(|| output.report.render_text(session.style())),
     };
 
     session

@@ -26,6 +26,8 @@ pub(super) struct SignerSetup<'a> {
     pub(super) policy: Option<&'a Policy>,
     /// The path of the policy, on the disk or in its commit.
     pub(super) policy_path: &'a Path,
+    /// Whether the signer's owner has not reviewed the policy, so that only options choose the services (invariant 57).
+    pub(super) is_policy_unreviewed: bool,
     /// The value of `--only-public-source`.
     pub(super) only_public_source: bool,
 }
@@ -42,12 +44,21 @@ impl SignerSetup<'_> {
     ) -> Result<(SigstoreTrust, SigningServices), Error> {
         let rule = self.policy.and_then(&find_rule);
         let required = rule.map(TransparencyLevel::required_by).unwrap_or_default();
-        let chosen = self.signing.choose_level(required);
-
         if !self.signing.names_level_or_services() {
+            if self.is_policy_unreviewed {
+                check_is_default_level(required)?;
+            }
             self.check_required_services(rule, required, is_keyless)?;
             self.compare_with_policy_on_disk(find_rule, required, session)?;
         }
+
+        let (rule, required) = match (self.is_policy_unreviewed, self.signing.has_explicit_services()) {
+            (false, _) => (rule, required),
+            // A log among the services raises this level.
+            (true, true) => (None, TransparencyLevel::Timestamp),
+            (true, false) => (None, TransparencyLevel::default()),
+        };
+        let chosen = self.signing.choose_level(required);
 
         // The services of a built-in instance are public, so that is known before the first request to it.
         let is_built_in = self.trust.instance().is_some()
@@ -163,4 +174,16 @@ impl SignerSetup<'_> {
         }
         Err(Error::invalid_request(format!("nothing was signed: {problem}")).hint(choices))
     }
+}
+
+fn check_is_default_level(required: TransparencyLevel) -> Result<(), Error> {
+    if required == TransparencyLevel::default() {
+        return Ok(());
+    }
+
+    let level = required.as_str();
+    Err(Error::invalid_request(format!(
+        "nothing was signed: the fetched policy has `transparency = \"{level}\"`, and only options choose how this builder signs"
+    ))
+    .hint(format!("if the project's verifiers accept that level, add `--transparency {level}`. {PUBLIC_LOG_ADVICE}")))
 }

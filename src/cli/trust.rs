@@ -93,6 +93,15 @@ impl TrustArgs {
         self.trusted_root.is_some()
     }
 
+    /// Whether `--tuf-url` is this address.
+    pub(super) fn has_tuf_url(&self, url: &str) -> bool {
+        let without_slash = |url: &Url| url.as_str().trim_end_matches('/').to_owned();
+        self.tuf_url
+            .as_ref()
+            .zip(url.parse().ok())
+            .is_some_and(|(own, url)| without_slash(own) == without_slash(&url))
+    }
+
     pub(super) fn names_root(&self) -> bool {
         self.trust.is_some() || self.trusted_root.is_some() || self.tuf_url.is_some()
     }

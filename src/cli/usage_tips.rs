@@ -83,7 +83,7 @@ const HABITS: &[Habit] = &[
     after(
         "rebuild",
         &["--policy-ref", "--fetch-policy"],
-        "`rebuild` only reads a file: update your copy, and use `--policy FILE`",
+        "`rebuild IMAGE --source URL` reads the policy of the default branch. For another policy, use `--policy FILE`",
     ),
     after("push", &["-t"], "name the tag in the target: quorate push SOURCE REPOSITORY:TAG"),
     after("promote", &["-t"], "use `--tag TAG`"),

@@ -8,6 +8,7 @@ mod attachments;
 pub(crate) mod attest;
 pub(crate) mod audit;
 pub(crate) mod broken_policy;
+mod builder_reports;
 pub(crate) mod compare;
 #[cfg(feature = "anchor-evm")]
 pub(crate) mod contract_votes;

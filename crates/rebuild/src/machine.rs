@@ -126,6 +126,15 @@ impl BuildMachine {
         }
     }
 
+    /// Checks that the results of this machine may get a vote. `is_signing`: this run also has the key.
+    pub async fn check_for_votes(&self, is_signing: bool) -> Result<(), Error> {
+        if matches!(self.recipe, BuildRecipe::Command(_)) {
+            return Ok(());
+        }
+        FlakeRecipe::check_version().await?;
+        if is_signing { FlakeRecipe::check_account() } else { Ok(()) }
+    }
+
     /// Removes the paths that Nix may not use in this run, before any program reads them.
     pub fn prepare(&self, messages: &dyn Messages) -> Result<(), Error> {
         match &self.recipe {

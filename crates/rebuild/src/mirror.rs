@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 
 use quorate_system::ci::git::find_origin_url_in;
 use quorate_system::messages::Messages;
+use quorate_system::policy_source::PolicySource;
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::CommitHash;
+use tokio::sync::OnceCell;
 
 use crate::checkout::{CheckoutCompletion, CheckoutParts, MissingSubmodules, WorkingTree};
 use crate::git::{
@@ -65,6 +67,8 @@ pub struct GitMirror {
     named_host: Option<GitHost>,
     /// The user's working tree, if `folder` belongs to it.
     own_copy: Option<PathBuf>,
+    /// The source's answer to the question for its `HEAD`.
+    listed_head: OnceCell<String>,
     pub refs: BTreeSet<GitRef>,
     /// The tags that were created or moved since the last fetch.
     pub new_tags: Vec<String>,
@@ -93,7 +97,36 @@ impl GitMirror {
         };
 
         let named_host = source_uri.and_then(|uri| uri.trim_start_matches("git+").parse().ok());
-        Ok(Self { folder, origin: parse_source(url), named_host, own_copy: None, refs, new_tags })
+        Ok(Self {
+            folder,
+            origin: parse_source(url),
+            named_host,
+            own_copy: None,
+            listed_head: OnceCell::new(),
+            refs,
+            new_tags,
+        })
+    }
+
+    /// Asks the source at `url` for its default branch, once for each fetch.
+    pub async fn find_default_branch(&self, url: &str) -> Result<&GitRef, Error> {
+        let list = ["ls-remote", "--symref", "--", url, "HEAD"];
+        let ask = || async { read_remote(git_command_with_user_settings(&self.folder).args(list)).await };
+        let listed = self.listed_head.get_or_try_init(ask).await.map_err(unfetched_source_error)?;
+
+        // The answer also has refs whose names only end in `HEAD`.
+        let name = listed.lines().find_map(|line| line.strip_prefix("ref: ")?.strip_suffix("\tHEAD"));
+        let branch = self.refs.iter().find(|git_ref| Some(&*git_ref.name) == name && !git_ref.is_tag());
+        branch.ok_or_else(|| {
+            Error::invalid_request("the source has no default branch").hint(
+                "let its `HEAD` name a branch. Or name the branches with `--on-branch`, and the policy with `--policy`",
+            )
+        })
+    }
+
+    /// The files of a branch, as a source of the policy.
+    pub fn to_policy_source(&self, branch: &GitRef) -> PolicySource {
+        PolicySource::in_bare_repository(&self.folder, &branch.name, branch.commit.clone())
     }
 
     /// The repository of a working tree, and its `HEAD`: as its newest tag, or else as `HEAD`.
@@ -127,7 +160,15 @@ impl GitMirror {
         let origin = parse_source(url.as_deref().unwrap_or(&top_folder));
         let own_copy = Some(top_folder.into());
         Ok((
-            Self { folder, origin, named_host: None, own_copy, refs, new_tags: Vec::new() },
+            Self {
+                folder,
+                origin,
+                named_host: None,
+                own_copy,
+                listed_head: OnceCell::new(),
+                refs,
+                new_tags: Vec::new(),
+            },
             newest_tag.unwrap_or(head),
         ))
     }

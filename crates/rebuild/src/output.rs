@@ -18,7 +18,6 @@ use quorate_types::oci::NixSystem;
 use quorate_verify::attestation::BuildContent;
 
 use crate::build_log::read_last_lines;
-use crate::nix::NixVersion;
 use crate::unwritable_path_error;
 
 /// A larger result is refused. A sparse file needs no disk space, but hashing it could take days.
@@ -26,7 +25,6 @@ const MAX_RESULT_GIB: u64 = 64;
 const LOGIN_FILE: &str = "config.json";
 const FLAKE_MARKER: &str = "flake";
 const COMPLETE_MARKER: &str = "complete";
-const OLD_NIX_MARKER: &str = "old-nix";
 
 /// The value of `$RESULT`. It is absolute, and begins with one `/..` for each folder of the checkout's path. So
 /// `./$RESULT` and `$PWD/$RESULT` name the image too, as they do in the CI jobs.
@@ -105,17 +103,11 @@ impl BuildFolder {
     /// recipe.
     pub fn is_image_of_flake(image: &Path) -> bool {
         let folder = image.ancestors().nth(2).map(|path| Self(path.to_owned()));
-        folder.is_some_and(|folder| folder.image_path() == image && folder.0.join(FLAKE_MARKER).is_file())
+        folder.is_some_and(|folder| folder.image_path() == image && folder.is_of_flake())
     }
 
-    /// Records that an old Nix has read a commit with submodules. A later run, or the signing half, may report the difference.
-    pub(crate) fn mark_old_nix(&self, version: NixVersion) -> Result<(), Error> {
-        fs::write(self.0.join(OLD_NIX_MARKER), version.to_string()).map_err(unwritable_path_error(&self.0))
-    }
-
-    pub(crate) fn find_old_nix(&self) -> Option<NixVersion> {
-        let copy = || read_marker(&self.0.join(COMPLETE_MARKER)).filter(|text| !text.is_empty());
-        read_marker(&self.0.join(OLD_NIX_MARKER)).or_else(copy).map(|text| NixVersion::parse(&text))
+    pub fn is_of_flake(&self) -> bool {
+        self.0.join(FLAKE_MARKER).is_file()
     }
 
     pub fn log_path(&self) -> PathBuf {
@@ -123,11 +115,8 @@ impl BuildFolder {
     }
 
     /// Marks the build as complete. The next run replaces a folder without this mark.
-    ///
-    /// The mark repeats the version of an old Nix, so that a clean-up cannot remove that doubt and leave a complete build.
     pub fn mark_complete(&self) -> Result<(), Error> {
-        let old_nix = self.find_old_nix().map(|version| version.to_string()).unwrap_or_default();
-        fs::write(self.0.join(COMPLETE_MARKER), old_nix).map_err(unwritable_path_error(&self.0))
+        fs::write(self.0.join(COMPLETE_MARKER), "").map_err(unwritable_path_error(&self.0))
     }
 
     pub fn is_complete(&self) -> bool {

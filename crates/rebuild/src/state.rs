@@ -35,6 +35,13 @@ pub struct RebuildState {
 }
 
 impl RebuildState {
+    /// Lets the next run repeat each failed build.
+    pub fn end_pauses(&mut self) {
+        for failure in self.builds.values_mut().filter_map(|record| record.failure.as_mut()) {
+            failure.retry_at = Timestamp::UNIX_EPOCH;
+        }
+    }
+
     /// Whether a notification was sent for each of these findings.
     ///
     /// Before version 0.12, the name of a difference lacked its manifest. Such an entry gets the manifest that differs now.
@@ -83,12 +90,13 @@ impl BuildRecord {
         self.results.push((result.config_digest, result.nar_hash));
     }
 
-    /// Notes a failure. The build is tried again after 1 hour, 6 hours, and then every day.
+    /// Notes a failure. The build is tried again in the next run, after 1 hour, after 6 hours, and then every day.
     pub fn add_failure(&mut self, error: &Error, now: Timestamp) {
         let count = self.failure.as_ref().map_or(1, |last| last.count.saturating_add(1));
         let pause = SignedDuration::from_hours(match count {
-            1 => 1,
-            2 => 6,
+            1 => 0,
+            2 => 1,
+            3 => 6,
             _ => 24,
         });
 
@@ -168,11 +176,11 @@ mod tests {
     #[test]
     fn a_failed_build_is_retried_after_growing_pauses() {
         let mut record = BuildRecord::default();
-        let hours = [(); 4].map(|()| {
+        let hours = [(); 5].map(|()| {
             record.add_failure(&Error::undecided("failed"), Timestamp::UNIX_EPOCH);
             record.failure.as_ref().unwrap().retry_at.as_second() / 3_600
         });
-        assert_eq!(hours, [1, 6, 24, 24]);
+        assert_eq!(hours, [0, 1, 6, 24, 24]);
     }
 
     #[test]

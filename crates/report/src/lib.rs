@@ -14,6 +14,7 @@ pub mod assemble;
 pub mod attachments;
 pub mod attest;
 pub mod audit;
+pub mod builder_report;
 mod causes;
 mod check_advice;
 pub mod compare;

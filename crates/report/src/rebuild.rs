@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use quorate_diagnosis::CauseGroup;
 use quorate_types::error::{Error, ErrorKind};
-use quorate_types::oci::{Digest, NixSystem, Repository};
+use quorate_types::oci::{Digest, NixSystem, Repository, Tag};
 use quorate_types::reason::{Reason, RebuildCode};
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
@@ -16,6 +16,7 @@ use quorate_verify::policy::rejected_votes::RejectedVote;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
+use crate::builder_report::{BuilderProgress, ReportSubject};
 use crate::causes::{CauseJson, describe_causes, list_causes};
 use crate::json::{json_types, to_json_value};
 use crate::markdown::escape_markdown;
@@ -54,7 +55,7 @@ pub enum RebuildStatus {
     Invalid,
     /// A vote contradicts git or the policy.
     Contradiction,
-    /// No branch of `--on-branch` has the commit.
+    /// No allowed branch has the commit.
     OffBranch,
     /// No key of `--signed-by` has signed the source.
     Unsigned,
@@ -64,7 +65,7 @@ pub enum RebuildStatus {
 }
 
 impl RebuildStatus {
-    const CODES: [(Self, &str); 15] = [
+    pub(crate) const CODES: [(Self, &str); 15] = [
         (Self::Withdrawn, "withdrawn"),
         (Self::Already, "already"),
         (Self::Voted, "voted"),
@@ -84,6 +85,10 @@ impl RebuildStatus {
 
     pub(crate) fn code(self) -> &'static str {
         Self::CODES.iter().find(|(progress, _)| *progress == self).map_or("", |(_, code)| code)
+    }
+
+    pub(crate) fn from_code(code: &str) -> Option<Self> {
+        Self::CODES.iter().find(|(_, known)| *known == code).map(|(status, _)| *status)
     }
 
     /// The sign in a terminal, and its ANSI colour.
@@ -131,13 +136,16 @@ json_types! {
         groups: Vec<CauseGroup>,
         #[serde(skip)]
         manifest: Option<Digest>,
+        /// Why a vote does not count.
+        #[serde(skip)]
+        reason: Option<Reason>,
         #[serde(skip)]
         lacks_space: bool,
         /// The last lines of the log of a failed build.
         log: Vec<String>,
         /// With `--signed-by`: the name and key of the signer, if this run has checked the source.
         signer: Option<String> as AddedLater,
-        /// With `--on-branch`: a branch that has the commit, if this run has checked the source.
+        /// An allowed branch that has the commit, if this run has checked that.
         branch: Option<String> as AddedLater,
     }
 
@@ -156,18 +164,20 @@ json_types! {
     }
 }
 
-/// What a row is about: its repository, git ref, commit and platform.
+/// A row, as far as a service must print its change.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub struct RebuildSubject(String, Option<String>, Option<CommitHash>, Option<String>);
+pub struct RowSummary(String, [Option<String>; 2], Option<CommitHash>, Option<(RebuildStatus, String)>);
 
 impl RebuildRow {
-    pub fn subject(&self) -> RebuildSubject {
-        RebuildSubject(
-            self.repository.clone(),
-            self.git_ref.clone(),
-            self.commit.clone(),
-            self.platform.clone(),
-        )
+    /// The tag and the content of the builder's report about this row. Only a row with a manifest has one.
+    pub fn to_builder_report(
+        &self,
+        repository: &Repository,
+        builder: &str,
+    ) -> Option<(Tag, BuilderProgress)> {
+        let (commit, git_ref) = (self.commit.as_ref()?, self.git_ref.as_deref()?);
+        let subject = ReportSubject { repository, manifest: self.manifest?, commit, git_ref, builder };
+        Some((subject.to_tag()?, BuilderProgress::Ended(self.status, self.reason)))
     }
 
     pub fn new(
@@ -187,6 +197,7 @@ impl RebuildRow {
             causes: Vec::new(),
             groups: Vec::new(),
             manifest: None,
+            reason: None,
             lacks_space: false,
             log: Vec::new(),
             signer: None,
@@ -244,16 +255,17 @@ impl RebuildRow {
         };
         let hint = Some(format!("{advice}; `quorate explain {reason}` has more"));
 
+        let row = Self { hint, ..self.with_reason(*reason) };
         if vote.needs_fix() {
-            Self { hint, ..self.with_status(RebuildStatus::Rejected, detail) }
+            row.with_status(RebuildStatus::Rejected, detail)
         } else {
             // A waiting build is no error, so the text has no hint for it.
             let update = if *reason == Reason::SignerUnknown {
-                " (if a builder has a new key, update the policy on this machine)"
+                " (if a builder has a new key, this builder needs the new policy)"
             } else {
                 ""
             };
-            Self { hint, ..self.with_status(RebuildStatus::Waiting, format!("{WAITING}; {detail}{update}")) }
+            row.with_status(RebuildStatus::Waiting, format!("{WAITING}; {detail}{update}"))
         }
     }
 
@@ -261,7 +273,11 @@ impl RebuildRow {
     pub fn with_missing_proof(self, reason: Reason, detail: &str) -> Self {
         let detail = format!("this builder's vote does not count ({reason}): {detail}");
         let hint = "sign with the logs and witnesses that the policy requires. When they work, `--retry` builds and votes again";
-        self.with_status(RebuildStatus::Rejected, detail).with_hint(hint.to_owned())
+        self.with_status(RebuildStatus::Rejected, detail).with_reason(reason).with_hint(hint.to_owned())
+    }
+
+    pub fn with_reason(self, reason: Reason) -> Self {
+        Self { reason: Some(reason), ..self }
     }
 
     pub fn with_hint(self, hint: String) -> Self {
@@ -300,6 +316,20 @@ impl RebuildRow {
     fn to_cells(&self) -> [String; 3] {
         let name = self.git_ref.as_deref().map_or("all refs", short_ref_name);
         [name, self.platform.as_deref().unwrap_or_default(), &self.describe_result()].map(to_printable_line)
+    }
+
+    /// What the row is about, and its result. A new vote has the result that it will have in the next round.
+    fn summarize(&self) -> RowSummary {
+        let result = match self.status {
+            RebuildStatus::Voted | RebuildStatus::Already => None,
+            status => Some((status, self.detail.clone())),
+        };
+        RowSummary(
+            self.repository.clone(),
+            [self.git_ref.clone(), self.platform.clone()],
+            self.commit.clone(),
+            result,
+        )
     }
 
     /// The labels of the two images that differ, with equal widths.
@@ -400,6 +430,19 @@ impl RebuildReport {
         if withdrawn == 0 { totals } else { format!("{totals}, {withdrawn} withdrawn") }
     }
 
+    pub fn summarize_rows(&self) -> BTreeSet<RowSummary> {
+        self.builds.iter().map(RebuildRow::summarize).collect()
+    }
+
+    /// The rows that an earlier round did not have, each with its hint, and the totals.
+    pub fn render_changes(&self, earlier: &BTreeSet<RowSummary>, style: TextStyle) -> String {
+        let has_changed =
+            |row: &&RebuildRow| row.status == RebuildStatus::Voted || !earlier.contains(&row.summarize());
+        let changed: Vec<RebuildRow> = self.builds.iter().filter(has_changed).cloned().collect();
+        let shows_hints = true;
+        render_rows(&changed, shows_hints, style) + &self.describe_totals()
+    }
+
     /// The metrics in the text format of Prometheus.
     pub fn render_metrics(&self) -> String {
         let head = |name: &str, kind: &str, help: &str| {
@@ -446,49 +489,56 @@ fn limit_earlier_votes(rows: &[RebuildRow]) -> (Vec<&RebuildRow>, usize) {
     (listed, unlisted)
 }
 
+fn render_rows(all_rows: &[RebuildRow], shows_hints: bool, style: TextStyle) -> String {
+    let width =
+        |column: usize| all_rows.iter().map(|row| row.to_cells()[column].chars().count()).max().unwrap_or(0);
+    let name_width = width(0);
+    let platform_width = width(1);
+
+    let mut text = String::new();
+    for rows in all_rows.chunk_by(|one, next| one.repository == next.repository) {
+        let _ = writeln!(text, "{}", rows.first().map_or("", |row| &row.repository));
+        let (rows, unlisted) = limit_earlier_votes(rows);
+        for row in rows {
+            let [name, platform, detail] = row.to_cells();
+            let (symbol, color) = row.status.symbol_and_color();
+            let mut line = String::new();
+            push_wrapped_line(
+                &mut line,
+                &format!("{symbol} {name:name_width$}  {platform:platform_width$}  "),
+                4,
+                &detail,
+            );
+            text.push_str(&line.replacen(symbol, &style.paint(color, symbol), 1));
+
+            text.push_str(&describe_causes(&row.groups, 4, row.name_compared_images()));
+            if let Some(hint) = row.hint.as_ref().filter(|_| shows_hints) {
+                push_wrapped_line(&mut text, "    hint: ", 6, &to_printable_line(hint));
+            }
+            for line in &row.log {
+                let _ = writeln!(text, "    | {line}");
+            }
+            let _ = match &row.files[..] {
+                [one, other] => {
+                    let [one, other] = [one, other].map(|file| quote_for_shell(file));
+                    writeln!(text, "    quorate compare \\\n      {one} \\\n      {other}")
+                }
+                [log] => writeln!(text, "    log: {log}"),
+                _ => Ok(()),
+            };
+        }
+        if unlisted > 0 {
+            let _ = writeln!(text, "  and {}", format_count(unlisted, "other earlier vote"));
+        }
+    }
+
+    text
+}
+
 impl RenderReport for RebuildReport {
     fn render_text(&self, style: TextStyle) -> String {
-        let width = |column: usize| {
-            self.builds.iter().map(|row| row.to_cells()[column].chars().count()).max().unwrap_or(0)
-        };
-        let name_width = width(0);
-        let platform_width = width(1);
-
-        let mut text = String::new();
-        for rows in self.builds.chunk_by(|one, next| one.repository == next.repository) {
-            let _ = writeln!(text, "{}", rows.first().map_or("", |row| &row.repository));
-            let (rows, unlisted) = limit_earlier_votes(rows);
-            for row in rows {
-                let [name, platform, detail] = row.to_cells();
-                let (symbol, color) = row.status.symbol_and_color();
-                let mut line = String::new();
-                push_wrapped_line(
-                    &mut line,
-                    &format!("{symbol} {name:name_width$}  {platform:platform_width$}  "),
-                    4,
-                    &detail,
-                );
-                text.push_str(&line.replacen(symbol, &style.paint(color, symbol), 1));
-
-                text.push_str(&describe_causes(&row.groups, 4, row.name_compared_images()));
-                for line in &row.log {
-                    let _ = writeln!(text, "    | {line}");
-                }
-                let _ = match &row.files[..] {
-                    [one, other] => {
-                        let [one, other] = [one, other].map(|file| quote_for_shell(file));
-                        writeln!(text, "    quorate compare \\\n      {one} \\\n      {other}")
-                    }
-                    [log] => writeln!(text, "    log: {log}"),
-                    _ => Ok(()),
-                };
-            }
-            if unlisted > 0 {
-                let _ = writeln!(text, "  and {}", format_count(unlisted, "other earlier vote"));
-            }
-        }
-
-        text + &self.describe_totals()
+        let shows_hints = false;
+        render_rows(&self.builds, shows_hints, style) + &self.describe_totals()
     }
 
     fn render_json(&self) -> Value {

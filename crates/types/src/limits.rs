@@ -62,6 +62,7 @@ limits! {
     /// `init` names the files that it leaves out.
     MAX_SEARCHED_BYTES: usize = 1 << 20, "CI files, or Nix files, that `init` searches";
     MAX_DOCKERFILE_BYTES: u64 = 1 << 20, "Dockerfile or list of requirements, for `rebuild --check`";
+    MAX_BUILDER_REPORT_BYTES: u64 = 4 << 10, "report of a builder";
     MAX_BUILD_LOG_BYTES: u64 = 16 << 20, "log of a build of `rebuild`, which keeps its end";
     /// The most output of zstd for each further byte of input, similar to DEFLATE. Callers only check their deadline
     /// between two pieces, so no piece may take minutes.

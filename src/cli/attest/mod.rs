@@ -237,6 +237,7 @@ impl AttestArgs {
                 trust: &self.trust,
                 policy,
                 policy_path: self.policy.as_deref().unwrap_or(Path::new(DEFAULT_POLICY)),
+                is_policy_unreviewed: false,
                 only_public_source: self.only_public_source,
             },
             key,

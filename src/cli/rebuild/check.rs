@@ -33,10 +33,7 @@ impl RebuildArgs {
                 "commit the script that `quorate init` writes, or add `--build COMMAND`, or `--package NAME` for a flake",
             ));
         }
-        let &[system] = &self.scope.select_systems(None, &[])?[..] else {
-            return Err(Error::invalid_request("`--check` builds for one system")
-                .hint("run it once for each `--platform`"));
-        };
+        let system = self.scope.select_checked_system()?;
 
         if has_uncommitted_changes().await {
             session

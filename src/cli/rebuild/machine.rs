@@ -80,6 +80,13 @@ impl BuildMachineArgs {
         self.build.is_some() || !self.package.is_empty()
     }
 
+    /// The name of the package, if all platforms have the same one.
+    pub(super) fn find_package_name(&self) -> Option<&str> {
+        let mut names =
+            self.package.iter().flat_map(Installables::entries).map(|(_, package)| package.name());
+        names.next().filter(|first| names.all(|name| name == *first))
+    }
+
     /// These options with a command, if they name no build.
     pub(super) fn or_command(&self, command: &str) -> Self {
         let build = if self.has_fixed_recipe() { self.build.clone() } else { Some(command.to_owned()) };

@@ -4,12 +4,13 @@ mod check;
 mod logins;
 mod machine;
 mod notifications;
+mod policy;
 mod scope;
 mod secrets;
 mod source;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Once;
 use std::time::Duration;
 
 use clap::Args;
@@ -27,17 +28,17 @@ use quorate_rebuild::state::{RebuildState, StateFolder};
 use quorate_rebuild::unwritable_path_error;
 use quorate_rebuild::work_list::RebuildWorkList;
 use quorate_report::attest::AttestOutcome;
-use quorate_report::rebuild::RebuildReport;
+use quorate_report::rebuild::{RebuildReport, RowSummary};
 use quorate_report::{RenderReport as _, rebuild, rebuild_check};
 use quorate_system::messages::PrintableLines;
 use quorate_system::process::hide_open_files_from_children;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, Repository, Slot};
+use quorate_types::oci::{Digest, Reference, Repository, Slot};
 use quorate_verify::attestation::{BuildRemarks, NamedTrusts, PublicKey};
 use quorate_verify::policy::decision::vote::predict_signer_rejection;
 use quorate_verify::policy::{Builder, Policy};
-use scope::RebuildScopeArgs;
+use scope::{RebuildScopeArgs, ScopeInputs};
 use secrets::SecretLocations;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -45,24 +46,19 @@ use super::help::HelpPage;
 use super::option_files::{format_path, read_option_file};
 use super::policy_args::PolicyFileArgs;
 use super::policy_ref::DEFAULT_POLICY;
-use super::service::ServiceArgs;
+use super::service::{RunResult, ServiceArgs};
 use super::session::CommandSession;
 use super::signer_setup::SignerSetup;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
-use super::typed_command::is_switched_on;
 use super::value_parsers::{flatten_lists, parse_image_name};
-use super::variables::is_variable_set;
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::ops::attest::{VoteContext, VoteRequest, sign_new_votes};
 use crate::ops::rebuild::{
-    KeptBuilds, RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, WorkingRequest,
+    FetchedMirrors, KeptBuilds, RebuildRun, SignVoteCallback, VoterSettings, WorkingRequest,
     uncounted_vote_error,
 };
 use crate::ops::sign::slot_for_builder;
-
-const UNCHECKED_SOURCE_WARNING: &str = "this builder checks no source, so a stolen token that can push a git tag also gets \
-    this vote. Add `--signed-by FILE`, `--on-branch BRANCH`, or both";
 
 /// Be a second builder: build each release again, and vote
 ///
@@ -76,14 +72,12 @@ const UNCHECKED_SOURCE_WARNING: &str = "this builder checks no source, so a stol
 #[command(after_help = "\
 Examples:
   quorate rebuild --check --network
-  quorate rebuild --policy quorate.toml --key ../basement.key --platform all \\
-      --signed-by allowed_signers --on-branch main --every 10m
-  quorate rebuild --policy quorate.toml --key ../basement.key --platform all \\
+  quorate rebuild ghcr.io/acme/app --source https://github.com/acme/app \\
+      --key ../basement.key --signed-by allowed_signers --package image
+  quorate rebuild --policy quorate.toml --key ../basement.key --every 10m \\
       --signed-by allowed_signers --network --build 'sh ./build-image'
-  quorate rebuild --policy quorate.toml --builder basement --on-branch main \\
-      --build-only builds
-  quorate rebuild --policy quorate.toml --builder basement --on-branch main \\
-      --sign-only builds
+  quorate rebuild --policy quorate.toml --builder basement --build-only builds
+  quorate rebuild --policy quorate.toml --builder basement --sign-only builds
 
 Exit codes: 1 if a build differs or its source is refused, 3 if a build or a service failed.")]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option")]
@@ -123,7 +117,7 @@ pub(super) struct RebuildArgs {
     /// It also replaces each vote of this builder that lacks a log or a witness.
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_RETRY")]
     retry: bool,
-    /// If two builds have the same difference, sign it. This blocks the release, and needs a policy
+    /// If two builds have the same difference, sign it. This blocks the release, and needs `--policy`
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_RECORD_DISSENT")]
     record_dissent: bool,
     /// Only build, into this folder, without a sandbox. For a container or job without key, login and identity token
@@ -162,6 +156,26 @@ pub(super) struct RebuildArgs {
     signing: SigningArgs,
 }
 
+/// What the rounds of a service share, apart from the state folder.
+#[derive(Default)]
+struct ServiceMemory {
+    /// Whether an earlier round has begun to look for work.
+    has_searched: bool,
+    known_manifests: Option<ContentStore>,
+    /// The digest of the last fetched policy.
+    policy: Option<Digest>,
+    /// The rows of the last round.
+    rows: BTreeSet<RowSummary>,
+}
+
+/// The machine of one run, and its folders.
+struct Workplace {
+    /// `None` in the signing half.
+    machine: Option<BuildMachine>,
+    builds_folder: PathBuf,
+    published_folder: PathBuf,
+}
+
 impl CliCommand for RebuildArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "rebuild",
@@ -184,7 +198,7 @@ impl CliCommand for RebuildArgs {
         ],
     )
     .with_rare_options(&["build_only", "sign_only", "work", "slot", "sequence", "invocation"])
-    .with_policy_help("Policy file (required without `--source`)")];
+    .with_policy_help("Policy file [default: the policy of `--source`]")];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -207,24 +221,22 @@ impl CliCommand for RebuildArgs {
             return Box::pin(self.check_checkout(&path, session)).await;
         }
 
-        self.warn_of_unread_policy(session);
+        self.check_options_for_fetched_policy()?;
+        self.warn_of_ignored_variables(session);
         let folder = StateFolder::open(&path);
         if let Err(error) = &folder {
             self.notify_if_disk_is_full(error, &mut RebuildState::default(), session).await;
         }
         let mut folder = folder?;
-        // A service only retries in its first run.
-        let mut retry = self.retry;
-        let known_manifests = self.service.every.map(|_| ContentStore::for_service());
-        let source_warning = Once::new();
+        if self.service.every.is_some() {
+            folder.state.end_pauses();
+        }
+        let mut memory = ServiceMemory {
+            known_manifests: self.service.every.map(|_| ContentStore::for_service()),
+            ..ServiceMemory::default()
+        };
         let run_once = async || {
-            let run = Box::pin(self.run_once(
-                &mut folder,
-                std::mem::take(&mut retry),
-                known_manifests.as_ref(),
-                &source_warning,
-                session,
-            ));
+            let run = Box::pin(self.run_once(&mut folder, &mut memory, session));
             // A service ends its build at the first signal.
             let run = session.interrupt.run_with_grace_period(Duration::ZERO, run).await;
             if let Some(Err(error)) = &run {
@@ -246,31 +258,6 @@ impl RebuildArgs {
         self.build_only.as_ref().or(self.sign_only.as_ref())
     }
 
-    /// Whether a policy is read. With `--source`, only a policy that an option names is read.
-    fn needs_policy(&self) -> bool {
-        self.rules.policy.is_some() || self.rules.policy_digest.0.is_some() || self.scope.source.is_none()
-    }
-
-    fn read_policy(&self, session: &CommandSession) -> Result<Option<Policy>, Error> {
-        self.needs_policy().then(|| self.rules.read_given_file(session)).transpose()
-    }
-
-    fn warn_of_unread_policy(&self, session: &CommandSession) {
-        if is_variable_set("QUORATE_POLICY_REF") {
-            session.warn("`rebuild` ignores QUORATE_POLICY_REF, and only reads the file of `--policy`");
-        }
-        if is_switched_on("QUORATE_FETCH_POLICY") {
-            session.warn("`rebuild` ignores QUORATE_FETCH_POLICY, and only reads the file of `--policy`");
-        }
-        if !self.needs_policy() && self.build_only.is_none() && !self.dry_run {
-            session.warn(
-                "without `--policy`, this run signs a narHash that it cannot compare with other votes. If it differs, a \
-                 policy that lists this builder counts a dissent, unless it has `agree = \"image\"`. For a trial \
-                 that signs nothing, run `quorate rebuild --check` in a checkout",
-            );
-        }
-    }
-
     fn check_option_combinations(&self, session: &CommandSession) -> Result<(), Error> {
         if self.work.is_some() && self.handover_folder().is_none() {
             return Err(Error::invalid_request("`--work` needs `--build-only` or `--sign-only`"));
@@ -284,30 +271,34 @@ impl RebuildArgs {
             )
             .hint("remove the login from this container or job; for a private registry, see `--work`"));
         }
-
-        if self.record_dissent && self.build_only.is_none() && !self.needs_policy() {
-            return Err(Error::invalid_request(
-                "`--record-dissent` needs a policy: without verified votes, any pushed image could cause a \
-                 dissent",
-            )
-            .hint("add `--policy FILE`, or leave out `--record-dissent`"));
-        }
         Ok(())
     }
 
-    /// The result of one run, and its metrics. Each run reads the policy again.
+    /// Each run reads the policy again.
     async fn run_once(
         &self,
         folder: &mut StateFolder,
-        retry: bool,
-        known_manifests: Option<&ContentStore>,
-        source_warning: &Once,
+        memory: &mut ServiceMemory,
         session: &CommandSession,
-    ) -> Result<(CommandOutput, String), Error> {
-        let policy = self.read_policy(session)?;
-        let policy = policy.as_ref();
+    ) -> Result<RunResult, Error> {
+        let file = self.read_policy_file(session)?;
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let known_manifests = memory.known_manifests.as_ref();
         let registry = &known_manifests.map(|known| registry.with_manifest_store(known)).unwrap_or(registry);
+
+        let mut mirrors = FetchedMirrors::default();
+        let (policy, prepared) = if let Some(policy) = file {
+            (policy, None)
+        } else {
+            // A wrong setting must show while the source is down too, and the fetch needs disk space.
+            let workplace = Box::pin(self.prepare_workplace(None, folder, registry, session)).await?;
+            (
+                Box::pin(self.fetch_policy(&mut mirrors, folder, &mut memory.policy, session)).await?,
+                Some(workplace),
+            )
+        };
+        let policy = &policy;
+        let is_policy_fetched = prepared.is_some();
 
         let is_signing = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
         let key = if is_signing {
@@ -316,18 +307,20 @@ impl RebuildArgs {
             None
         };
 
-        let builder = policy.map(|policy| self.find_own_builder(policy, key.as_ref())).transpose()?;
-        let scope = self.scope.resolve_scope(policy.zip(builder), self.machine.has_fixed_recipe())?;
-        self.source_checks.require_one_source(&scope.projects, policy)?;
-        let machine = self.create_machine(policy, &scope.projects, folder.path(), registry, session).await?;
-        if !self.dry_run && self.source_checks.admits_unchecked_git_tags(&scope.projects, policy) {
-            source_warning.call_once(|| session.warn(UNCHECKED_SOURCE_WARNING));
-        }
-
-        let trusts = match policy {
-            Some(policy) => Some(self.rules.trust.load_policy_trusts(policy, registry, session).await?),
-            None => None,
+        let builder = self.find_own_builder(policy, key.as_ref())?;
+        let scope = self.scope.resolve_scope(ScopeInputs {
+            policy,
+            builder,
+            is_policy_fetched,
+            has_fixed_recipe: self.machine.has_fixed_recipe(),
+            package: self.machine.find_package_name(),
+        })?;
+        let Workplace { machine, builds_folder, published_folder } = match prepared {
+            Some(workplace) => workplace,
+            None => Box::pin(self.prepare_workplace(Some(policy), folder, registry, session)).await?,
         };
+
+        let trusts = self.rules.trust.load_policy_trusts(policy, registry, session).await?;
         let vote_repositories =
             [self.rules.announce_vote_repositories(registry)?, self.votes_to.iter().cloned().collect()]
                 .concat();
@@ -336,29 +329,14 @@ impl RebuildArgs {
         }
 
         let sign: SignVoteCallback<'_> =
-            &|request| self.sign_vote(request, policy, trusts.as_ref(), session).boxed_local();
-        let builds_folder = self.create_builds_folder(folder)?;
-        let published_folder = folder.path().join("published");
-        let messages = &PrintableLines(session);
-        if let Some(machine) = machine.as_ref().filter(|_| !self.dry_run) {
-            let kept = KeptBuilds {
-                builds_folder: &builds_folder,
-                published_folder: &published_folder,
-                is_building_half: !is_signing,
-                old_results: Vec::new(),
-                messages,
-            };
-            Box::pin(kept.make_space_for_search(machine, folder)).await?;
-        }
-
+            &|request| self.sign_vote(request, policy, &trusts, session).boxed_local();
         let listed_jobs =
             self.work.as_deref().filter(|_| self.build_only.is_some()).map(read_jobs).transpose()?;
         let rebuild = RebuildRun {
             registry,
             step_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
-            context: policy.zip(trusts.as_ref()).map(|(policy, trusts)| {
-                JudgingContext::new(registry, policy, trusts, &vote_repositories, VotePurpose::Check)
-            }),
+            context: JudgingContext::new(registry, policy, &trusts, &vote_repositories, VotePurpose::Check),
+            is_policy_fetched,
             scope,
             source_requirements: self.source_checks.read_requirements(folder.path()).await?,
             voter: self.to_voter(builder, key)?,
@@ -369,12 +347,27 @@ impl RebuildArgs {
             given_jobs: listed_jobs.clone().map(|jobs| self.scope.select_jobs(jobs)),
             listed_jobs: listed_jobs.unwrap_or_default(),
             dry_run: self.dry_run,
-            retry,
-            messages,
+            // A service only retries in its first round.
+            retry: self.retry && !memory.has_searched,
+            checks_upload: !memory.has_searched,
+            messages: &PrintableLines(session),
             format_request: &|image, request| format_working_request(image, request, session),
         };
 
-        let (report, jobs) = rebuild.run(folder).await?;
+        memory.has_searched = true;
+        let (report, jobs) = rebuild.run(mirrors, folder).await?;
+        self.finish_run(report, jobs, folder, memory, session).await
+    }
+
+    /// Notifies, and writes the work list and the metrics.
+    async fn finish_run(
+        &self,
+        report: RebuildReport,
+        jobs: Vec<RebuildJob>,
+        folder: &mut StateFolder,
+        memory: &mut ServiceMemory,
+        session: &CommandSession,
+    ) -> Result<RunResult, Error> {
         let notified = self.notify_of_new_findings(&report, folder, session).await;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
             RebuildWorkList::V1 { jobs }.write(path, builds)?;
@@ -388,7 +381,42 @@ impl RebuildArgs {
             .flatten();
         let error = errors.next();
         errors.for_each(|error| session.printer.print_error(&error));
-        Ok((CommandOutput::new(report, error), metrics))
+
+        let changes = Some(report.render_changes(&memory.rows, session.style()));
+        memory.rows = report.summarize_rows();
+        Ok(RunResult { output: CommandOutput::new(report, error), metrics, changes })
+    }
+
+    /// Checks that this machine can build for a vote, and frees the disk space that the search needs.
+    async fn prepare_workplace(
+        &self,
+        policy: Option<&Policy>,
+        folder: &mut StateFolder,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Result<Workplace, Error> {
+        let machine = self.create_machine(policy, folder.path(), registry, session).await?;
+        let builds_folder = self.create_builds_folder(folder)?;
+        let published_folder = folder.path().join("published");
+
+        if let Some(machine) = &machine {
+            let messages = &PrintableLines(session);
+            let is_building_half = self.build_only.is_some();
+            machine.check(messages).await?;
+            machine.check_for_votes(!is_building_half && !self.dry_run).await?;
+
+            if !self.dry_run {
+                let kept = KeptBuilds {
+                    builds_folder: &builds_folder,
+                    published_folder: &published_folder,
+                    is_building_half,
+                    old_results: Vec::new(),
+                    messages,
+                };
+                Box::pin(kept.make_space_for_search(machine, folder)).await?;
+            }
+        }
+        Ok(Workplace { machine, builds_folder, published_folder })
     }
 
     /// Returns the folder as a path without links.
@@ -402,7 +430,6 @@ impl RebuildArgs {
     async fn create_machine(
         &self,
         policy: Option<&Policy>,
-        projects: &[RebuildProject],
         state: &Path,
         registry: &Registry,
         session: &CommandSession,
@@ -411,9 +438,10 @@ impl RebuildArgs {
             return Ok(None);
         }
 
-        // The projects lack the copies, to which a build must not push either.
+        // A build must not push to the copies either.
         let images = self.scope.list_images(policy)?;
-        let built: Vec<&Repository> = projects.iter().map(|project| &project.repository).collect();
+        let built = self.scope.list_built_images(policy)?;
+        let built: Vec<&Repository> = built.iter().map(|(repository, _)| repository).collect();
         let vote_stores = self.votes_to.as_ref().map_or(built, |store| vec![store]);
         let logins = logins::LoginCheck {
             images: images.iter().map(|(repository, _)| repository).collect(),
@@ -454,12 +482,9 @@ impl RebuildArgs {
         })
     }
 
-    fn to_voter(&self, builder: Option<&Builder>, key: Option<PublicKey>) -> Result<VoterSettings, Error> {
-        let name = builder
-            .map(|builder| &builder.name)
-            .or(self.builder.as_ref())
-            .ok_or_else(unknown_builder_error)?;
-        let slot = self.slot.as_ref().or(builder.and_then(|builder| builder.slots.first()));
+    fn to_voter(&self, builder: &Builder, key: Option<PublicKey>) -> Result<VoterSettings, Error> {
+        let name = &builder.name;
+        let slot = self.slot.as_ref().or(builder.slots.first());
         // The signing half does not know which caches the other half used.
         let substituters = if self.sign_only.is_some() { None } else { self.machine.binary_caches() };
 
@@ -501,7 +526,7 @@ impl RebuildArgs {
 
     async fn load_signer(
         &self,
-        policy: Option<&Policy>,
+        policy: &Policy,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<VoteSigner, Error> {
@@ -509,7 +534,8 @@ impl RebuildArgs {
             setup: SignerSetup {
                 signing: &self.signing,
                 trust: &self.rules.trust,
-                policy,
+                policy: Some(policy),
+                is_policy_unreviewed: self.policy_source().is_some(),
                 policy_path: self.rules.policy.as_deref().unwrap_or(Path::new(DEFAULT_POLICY)),
                 only_public_source: false,
             },
@@ -529,8 +555,8 @@ impl RebuildArgs {
     async fn sign_vote(
         &self,
         request: VoteRequest,
-        policy: Option<&Policy>,
-        policy_trusts: Option<&NamedTrusts>,
+        policy: &Policy,
+        policy_trusts: &NamedTrusts,
         session: &CommandSession,
     ) -> Result<Vec<AttestOutcome>, Error> {
         let registry = session.patient_registry_client(timeouts::TRANSFER_SECONDS)?;
@@ -541,16 +567,20 @@ impl RebuildArgs {
         let signer = self.load_signer(policy, &registry, session).await?;
         let signing = signer.to_signing_context(&service);
 
-        if let Some(policy) = policy
-            && let Some((reason, detail)) =
-                predict_signer_rejection(policy, &signing.identify_signer().await?, clock::now())
+        if let Some((reason, detail)) =
+            predict_signer_rejection(policy, &signing.identify_signer().await?, clock::now())
         {
             return Err(uncounted_vote_error(reason, &detail));
         }
 
         let load_trusts =
             async |policy: &Policy| self.rules.trust.load_policy_trusts(policy, &registry, session).await;
-        let context = VoteContext { registry: &registry, signing, policy, policy_trusts };
+        let context = VoteContext {
+            registry: &registry,
+            signing,
+            policy: Some(policy),
+            policy_trusts: Some(policy_trusts),
+        };
         let image = fetch_required_manifest(&registry, &request.image).await?;
         sign_new_votes(context, &request, &image, load_trusts, session).await
     }

@@ -45,7 +45,7 @@ impl RebuildArgs {
 
         let notify = async {
             self.service.check_notification_url(session)?;
-            let images = self.scope.list_images(self.read_policy(session)?.as_ref())?;
+            let images = self.scope.list_images(self.read_policy_file(session)?.as_ref())?;
             let rows =
                 images.iter().map(|(image, _)| RebuildRow::new(image, None, None).with_missing_space(error));
             let report = RebuildReport::new(rows.collect(), state.identical, clock::now());

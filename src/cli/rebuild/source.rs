@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_rebuild::signer_keys::SignerKeys;
-use quorate_rebuild::source_check::SourceRequirements;
+use quorate_rebuild::source_check::{RequiredBranches, SourceRequirements};
 use quorate_types::error::Error;
 use quorate_verify::branch_pattern::BranchPattern;
-use quorate_verify::policy::{Glob, Policy};
 
-use crate::cli::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_path};
-use crate::ops::rebuild::RebuildProject;
+use crate::cli::value_parsers::{
+    NO_REQUIREMENT, PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_path,
+};
 
 #[derive(Args)]
 #[command(next_help_heading = "Checks of the source")]
@@ -23,9 +23,9 @@ pub(super) struct SourceCheckArgs {
     #[arg(long, value_name = "FILE", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_SIGNED_BY")]
     signed_by: Vec<SeparatedList<PathBuf>>,
 
-    /// Build only commits that this branch contains
+    /// Required branch, or `any` [default: default branch]
     ///
-    /// For example `main` or `release/*`. May be repeated. Protect these branches on the forge first. `*` matches no slash, except for sources on gitlab.com. `**` matches any text.
+    /// One of these branches must contain the commit, for example `main,release/*`. May be repeated. Protect these branches on the forge first. `*` matches no slash, except for sources on gitlab.com. `**` matches any text. Without this option, a branch that `--ref` or `--policy` names also counts, for its own builds.
     #[arg(long, value_name = "PATTERN", env = "QUORATE_ON_BRANCH")]
     on_branch: Vec<SeparatedList<String>>,
 }
@@ -36,6 +36,10 @@ impl SourceCheckArgs {
         let signers =
             if key_files.is_empty() { None } else { Some(SignerKeys::read(&key_files, state).await?) };
 
+        Ok(SourceRequirements { signers, branches: self.parse_branches()? })
+    }
+
+    fn parse_branches(&self) -> Result<RequiredBranches, Error> {
         let names = flatten_lists(&self.on_branch);
         if names.iter().any(String::is_empty) {
             return Err(
@@ -43,63 +47,14 @@ impl SourceCheckArgs {
             );
         }
 
-        let branches = names.iter().map(|name| BranchPattern::new(name)).collect();
-        Ok(SourceRequirements { signers, branches })
-    }
-
-    /// Whether each git tag that the policy and `--ref` allow can get this builder's vote.
-    pub(super) fn admits_unchecked_git_tags(
-        &self,
-        projects: &[RebuildProject],
-        policy: Option<&Policy>,
-    ) -> bool {
-        let builds_git_tags = |project: &RebuildProject| {
-            let rules = policy.map(|policy| policy.rules_for_repository(&project.repository));
-            allows_git_tags(project.refs.iter().map(Glob::as_str))
-                && rules.is_none_or(|rules| {
-                    rules.iter().any(|rule| allows_git_tags(rule.refs.iter().map(String::as_str)))
-                })
-        };
-        self.signed_by.is_empty() && self.on_branch.is_empty() && projects.iter().any(builds_git_tags)
-    }
-
-    /// A policy keeps the former name of a git repository in `sources`, and a stranger may own that name now. So the
-    /// branches of only one source count.
-    pub(super) fn require_one_source(
-        &self,
-        projects: &[RebuildProject],
-        policy: Option<&Policy>,
-    ) -> Result<(), Error> {
-        let Some(policy) = policy.filter(|_| !self.on_branch.is_empty()) else { return Ok(()) };
-
-        for RebuildProject { repository, .. } in projects {
-            let is_fetched = |source: &&str| {
-                projects.iter().any(|other| {
-                    other.repository == *repository && other.source_uri.as_deref() == Some(source)
-                })
-            };
-            for rule in policy.rules_for_repository(repository) {
-                let sources: Vec<&str> = rule.sources.iter().map(String::as_str).filter(is_fetched).collect();
-                if sources.len() > 1 {
-                    return Err(Error::invalid_request(format!(
-                        "`--on-branch` needs one git repository, but `{repository}` has several sources: {}",
-                        sources.join(", ")
-                    ))
-                    .hint(format!("name the image and its current source: `{repository} --source URL`")));
-                }
+        match names.as_slice() {
+            [] => Ok(RequiredBranches::Default),
+            [only] if only == NO_REQUIREMENT => Ok(RequiredBranches::Any),
+            _ if names.iter().any(|name| name == NO_REQUIREMENT) => {
+                Err(Error::invalid_request("`--on-branch any` cannot be combined with branches")
+                    .hint("for a branch with this name, write `refs/heads/any`"))
             }
+            _ => Ok(RequiredBranches::Named(names.iter().map(|name| BranchPattern::new(name)).collect())),
         }
-        Ok(())
     }
-}
-
-/// Whether a git tag can match these patterns, as it can match `refs/tags/v*` or `refs/*`. An empty list allows each ref.
-fn allows_git_tags<'a>(mut patterns: impl ExactSizeIterator<Item = &'a str>) -> bool {
-    const GIT_TAGS: &str = "refs/tags/";
-
-    patterns.len() == 0
-        || patterns.any(|pattern| {
-            pattern.starts_with(GIT_TAGS)
-                || pattern.split_once('*').is_some_and(|(start, _)| GIT_TAGS.starts_with(start))
-        })
 }

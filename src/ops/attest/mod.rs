@@ -33,7 +33,6 @@ use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
 use self::build_check::explain_mismatch;
-pub(super) use self::build_check::fetch_platform_manifest;
 pub(crate) use self::dissent_check::DissentMistake;
 pub(crate) use self::new_votes::sign_new_votes;
 use self::new_votes::sign_votes_for_inputs;

@@ -102,12 +102,13 @@ pub(super) async fn sign_votes_for_inputs(
     }
 
     let signer = signing_key?.to_signer();
-    let existing = &Box::pin(ExistingVotes::fetch(registry, request, &prepared_votes, policy)).await;
+    let with_addresses = policy.filter(|_| !request.keeps_address);
+    let existing = &Box::pin(ExistingVotes::fetch(registry, request, &prepared_votes, with_addresses)).await;
     Box::pin(join_existing_votes(
         request,
         &mut prepared_votes,
         existing,
-        policy,
+        with_addresses,
         &signer,
         &load_trusts,
         messages,

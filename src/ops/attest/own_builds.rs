@@ -175,6 +175,7 @@ impl OwnBuilds<'_> {
                 policy.agreement_for_target(repository, target)
             }),
             sign_for_contracts: needs_contract_signature(policy, repository, signing.method.public_key()),
+            keeps_address: false,
             options: vote.clone(),
         })
     }

@@ -45,6 +45,7 @@ mod warnings;
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
+use std::time::Duration;
 
 pub(crate) use advice::PromotionAdvisor;
 pub(crate) use blocked_image::BlockedTags;
@@ -70,6 +71,7 @@ pub(crate) use taken_version::find_taken_tag;
 use self::steps::PlannedPromotion;
 use self::taken_version::ReadVersionTags;
 use self::wait::PromotionWait;
+use super::builder_reports::read_builder_reports;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::requirements::build_requirements;
 
@@ -248,6 +250,7 @@ impl<'a> PromotionRun<'a> {
                     }
 
                     self.note_taken_version(&mut report.verdict, &mut version_tags).await;
+                    Box::pin(self.add_builder_reports(&mut report)).await;
                     if wait.pause_after_report(&report).await {
                         *earlier = Some(report);
                     } else if let Err(end) = self.confirm_refusal(&report).await {
@@ -267,6 +270,14 @@ impl<'a> PromotionRun<'a> {
             report.unmoved_tags = Box::pin(self.read_unmoved_tags()).await;
         }
         Ok(report)
+    }
+
+    async fn add_builder_reports(&self, report: &mut PromoteReport) {
+        let Some(outlook) = report.verdict.vote_outlook() else { return };
+        let repository = &self.request.image.repository;
+        let read = read_builder_reports(&self.context, repository, outlook, &report.verdict.platforms);
+        let reports = self.request.interrupt.run_with_grace_period(Duration::ZERO, read).await;
+        report.builder_reports = reports.unwrap_or_default();
     }
 
     /// A new policy may approve the release, for example with a further builder.

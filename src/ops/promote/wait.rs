@@ -7,6 +7,7 @@ use backon::{BackoffBuilder as _, ConstantBuilder};
 use futures_util::future::{join_all, try_join_all};
 use jiff::SignedDuration;
 use quorate_clients::registry::{RawManifest, RegistryError, find_retry_after};
+use quorate_report::builder_report::BuilderReports;
 use quorate_report::promote::PromoteReport;
 use quorate_report::verdict::describe_missing_votes;
 use quorate_system::interrupt::Interrupt;
@@ -34,6 +35,7 @@ pub(super) struct PromotionWait<'a> {
     start: Instant,
     /// The reason for waiting that was printed last.
     last_reason: String,
+    last_reports: BuilderReports,
     /// When a tag was first found behind a newer release.
     behind_since: Option<Instant>,
     interrupt: &'a Interrupt,
@@ -50,6 +52,7 @@ impl<'a> PromotionWait<'a> {
             limit: limit.unwrap_or_default(),
             start: Instant::now(),
             last_reason: String::new(),
+            last_reports: BuilderReports::default(),
             behind_since: None,
             interrupt,
             messages,
@@ -68,8 +71,24 @@ impl<'a> PromotionWait<'a> {
                 && self.pause(reason, Duration::ZERO).await;
         }
 
-        report.verdict.can_still_reach_quorum()
-            && self.pause(describe_missing_votes(&report.verdict), Duration::ZERO).await
+        if !report.verdict.can_still_reach_quorum()
+            || !self.announce_pause(describe_missing_votes(&report.verdict))
+        {
+            return false;
+        }
+        self.print_changed_reports(&report.builder_reports);
+        self.sleep(Duration::ZERO).await
+    }
+
+    fn print_changed_reports(&mut self, reports: &BuilderReports) {
+        // A failed read is no change.
+        if reports.votes.is_empty() {
+            return;
+        }
+        for line in reports.describe_changes(&self.last_reports) {
+            self.messages.progress(&line);
+        }
+        self.last_reports = reports.clone();
     }
 
     /// Pauses if the error can pass by itself. Returns whether another attempt follows.
@@ -97,8 +116,12 @@ impl<'a> PromotionWait<'a> {
     }
 
     async fn pause(&mut self, reason: String, min_pause: Duration) -> bool {
-        let time_left = self.limit.saturating_sub(self.start.elapsed());
-        if time_left.is_zero() || self.interrupt.is_interrupted() {
+        self.announce_pause(reason) && self.sleep(min_pause).await
+    }
+
+    /// Prints the reason if it is new. Returns whether there is time for a pause.
+    fn announce_pause(&mut self, reason: String) -> bool {
+        if self.time_left().is_zero() || self.interrupt.is_interrupted() {
             return false;
         }
 
@@ -107,12 +130,20 @@ impl<'a> PromotionWait<'a> {
             self.messages.progress(&format!("waiting: {reason} (up to {limit:#})"));
             self.last_reason = reason;
         }
+        true
+    }
 
+    fn time_left(&self) -> Duration {
+        self.limit.saturating_sub(self.start.elapsed())
+    }
+
+    /// Returns `false` after an interrupt.
+    async fn sleep(&self, min_pause: Duration) -> bool {
         let base_pause = (self.limit / PAUSES_PER_WAIT).clamp(MIN_PAUSE, MAX_PAUSE);
         // Jitter keeps several waiting jobs from sending their requests at the same time.
         let pause =
             ConstantBuilder::new().with_delay(base_pause).with_jitter().build().next().unwrap_or(base_pause);
-        let sleep = tokio::time::sleep(pause.max(min_pause).min(time_left));
+        let sleep = tokio::time::sleep(pause.max(min_pause).min(self.time_left()));
         self.interrupt.run_with_grace_period(Duration::ZERO, sleep).await.is_some()
     }
 }

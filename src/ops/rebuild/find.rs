@@ -20,13 +20,12 @@ use quorate_verify::policy::decision::ownership::list_version_tags_of_ref;
 use quorate_verify::policy::decision::withdrawn_images::find_platform_withdrawal;
 use quorate_verify::policy::moved_git_tag::{ImageUnderTag, find_released_commit};
 use quorate_verify::policy::rebuild::{
-    RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
+    RebuildAction, RebuildOrder, RefToRebuild, find_platform_manifest, plan_rebuild_actions, rule_allows_ref,
 };
 use quorate_verify::policy::rejected_votes::find_rejected_votes;
 use quorate_verify::policy::{AgreementLevel, Glob, ReleaseExpectations};
 
 use super::{RebuildProject, RebuildRun, RebuildTask, TagTimeLimit};
-use crate::ops::attest::fetch_platform_manifest;
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
 /// The workflows shorten the name of a ref to the same length.
@@ -36,9 +35,7 @@ const MAX_REF_IN_TAG: usize = 50;
 struct FoundImage {
     /// The tag that the search has tried. `None` if the user has named the image.
     tag: Option<Tag>,
-    manifest: RawManifest,
-    /// `None` without a policy.
-    votes: Option<GatheredImage>,
+    votes: GatheredImage,
 }
 
 /// The result of the search among the version tags of one commit's refs.
@@ -93,11 +90,9 @@ impl RebuildRun<'_> {
         project: &RebuildProject,
         mirror: &'m GitMirror,
     ) -> Vec<&'m GitRef> {
-        let rules =
-            self.context.as_ref().map(|context| context.policy.rules_for_repository(&project.repository));
+        let rules = self.context.policy.rules_for_repository(&project.repository);
         let is_allowed = |GitRef { name, .. }: &&GitRef| {
-            project.includes_ref(name)
-                && rules.as_ref().is_none_or(|rules| rules.iter().any(|rule| rule_allows_ref(rule, name)))
+            project.includes_ref(name) && rules.iter().any(|rule| rule_allows_ref(rule, name))
         };
         mirror.refs.iter().filter(is_allowed).collect()
     }
@@ -182,7 +177,7 @@ impl RebuildRun<'_> {
             if passed.len() == limit {
                 break;
             }
-            let check = self.source_requirements.check_ref(mirror, git_ref, project.source_uri.as_deref());
+            let check = self.source_requirements.check_ref(project.to_source(mirror), git_ref);
             match Box::pin(check).await {
                 Ok(SourceCheck::Passed(_)) => passed.push(git_ref),
                 _ => failed.push(git_ref),
@@ -207,8 +202,7 @@ impl RebuildRun<'_> {
 
     /// The tags of a released version, such as `1.4.2` for `v1.4.2`. They keep its index after a clean-up has removed `git-COMMIT`.
     fn list_version_tags(&self, repository: &Repository, git_ref: &GitRef) -> Vec<Tag> {
-        let Some(context) = &self.context else { return Vec::new() };
-        list_version_tags_of_ref(context.policy, repository, &git_ref.name).into_iter().collect()
+        list_version_tags_of_ref(self.context.policy, repository, &git_ref.name).into_iter().collect()
     }
 
     /// The first of these tags that exists, with its manifest.
@@ -244,15 +238,13 @@ impl RebuildRun<'_> {
         tag: Option<Tag>,
         manifest: RawManifest,
     ) -> Result<FoundImage, Error> {
-        let Some(context) = &self.context else { return Ok(FoundImage { tag, manifest, votes: None }) };
-        let context = context.with_deadline(self.step_timeout);
-        let (parts, skipped) =
-            Box::pin(context.fetch_image_parts(repository.into(), manifest.clone())).await?;
+        let context = self.context.with_deadline(self.step_timeout);
+        let (parts, skipped) = Box::pin(context.fetch_image_parts(repository.into(), manifest)).await?;
 
         let expected = ReleaseExpectations::default();
         let mut votes = context.judge_own_votes(repository.into(), &parts, &skipped, &expected)?.gathered;
         votes.add_unproven_votes(&self.voter.name, &parts, context.policy, context.trusts);
-        Ok(FoundImage { tag, manifest, votes: Some(votes) })
+        Ok(FoundImage { tag, votes })
     }
 
     /// The rows of a git tag whose version is taken, if `image` is the release of an earlier commit of that git tag. For example,
@@ -263,9 +255,9 @@ impl RebuildRun<'_> {
         git_ref: &GitRef,
         image: &FoundImage,
     ) -> Option<Vec<RebuildTask>> {
-        let policy = self.context.as_ref()?.policy;
+        let policy = self.context.policy;
         let tag = image.tag.as_ref()?;
-        let GatheredImage { candidate, evidence, .. } = image.votes.as_ref()?;
+        let GatheredImage { candidate, evidence, .. } = &image.votes;
         let image = ImageUnderTag { tag, candidate, evidence };
         let released = find_released_commit(policy, image, &git_ref.name, &git_ref.commit, clock::now())?;
 
@@ -394,93 +386,68 @@ impl RebuildRun<'_> {
     ) -> Result<Vec<RebuildTask>, Error> {
         let mut tasks = Vec::new();
         for git_ref in refs {
-            let of_ref = match image.votes.as_ref().filter(|_| project.candidate.is_none()) {
-                Some(shared) => {
-                    Box::pin(self.fetch_image_of_ref(&project.repository, git_ref, shared)).await?
-                }
-                None => None,
+            let of_ref = match project.candidate {
+                None => Box::pin(self.fetch_image_of_ref(&project.repository, git_ref, &image.votes)).await?,
+                Some(_) => None,
             };
 
             let image = of_ref.as_ref().unwrap_or(image);
-            tasks.extend(match self.report_moved_git_tag(project, git_ref, image) {
-                Some(rows) => rows,
-                None => self.plan_ref_tasks(project, image, git_ref, all_ref_names).await?,
-            });
+            tasks.extend(self.report_moved_git_tag(project, git_ref, image).unwrap_or_else(|| {
+                let plan = |system: &NixSystem| {
+                    self.plan_ref_tasks(project, &image.votes, git_ref, *system, all_ref_names)
+                };
+                project.systems.iter().flat_map(plan).collect()
+            }));
         }
         Ok(tasks)
     }
 
-    /// The tasks for one ref, on each system.
-    async fn plan_ref_tasks(
+    /// The tasks for one ref and system.
+    fn plan_ref_tasks(
         &self,
         project: &RebuildProject,
-        FoundImage { manifest: image, votes, .. }: &FoundImage,
+        GatheredImage { candidate, evidence, .. }: &GatheredImage,
         git_ref: &GitRef,
+        system: NixSystem,
         all_ref_names: &[&str],
-    ) -> Result<Vec<RebuildTask>, Error> {
-        let registry = self.step_registry();
-        let policy = self.context.as_ref().map(|context| context.policy);
-
-        let mut tasks = Vec::new();
-        for &system in &project.systems {
-            let target = self.scope.target.clone();
-            let work = if let (Some(policy), Some(GatheredImage { candidate, evidence, .. })) =
-                (policy, votes)
-            {
-                // A person who names a withdrawn image wants to examine it.
-                if project.candidate.is_none()
-                    && let Some(withdrawal) = find_platform_withdrawal(policy, candidate, system)
-                {
-                    let row = new_report_row(project, git_ref, Some(system));
-                    let detail = format!("withdrawn: {}", withdrawal.reason);
-                    tasks.push(RebuildTask::Report(row.with_status(RebuildStatus::Withdrawn, detail)));
-                    continue;
-                }
-
-                let checkout = RefToRebuild {
-                    builder: &self.voter.name,
-                    source: project.source_uri.as_deref(),
-                    git_ref: &git_ref.name,
-                    commit: &git_ref.commit,
-                    refs_of_commit: all_ref_names,
-                    sequence: self.voter.sequence.unwrap_or(git_ref.committer_time),
-                    target: target.as_deref(),
-                    system,
-                };
-                let work = plan_rebuild_actions(policy, candidate, evidence, checkout, clock::now());
-                if work == [RebuildAction::Wait] {
-                    let rejected = find_rejected_votes(policy, candidate, evidence, checkout, clock::now());
-                    tasks.push(RebuildTask::Report(
-                        new_report_row(project, git_ref, Some(system)).waiting(&rejected),
-                    ));
-                    continue;
-                }
-                work
-            } else {
-                // Without a policy, no vote can be verified: every candidate is work.
-                let candidate = project.repository.at_digest(image.digest);
-                let (_, manifest) = fetch_platform_manifest(&registry, &candidate, image, system).await?;
-                let config_digest = manifest.config.digest;
-                vec![RebuildAction::Build(Box::new(RebuildOrder {
-                    target,
-                    manifest: manifest.digest(),
-                    config_digest,
-                    other_results: [].into(),
-                    is_build_of_ref: false,
-                    renews_vote: false,
-                    missing_proof: None,
-                }))]
-            };
-            tasks.extend(work.into_iter().map(|work| self.to_task(project, git_ref, system, work)));
+    ) -> Vec<RebuildTask> {
+        let policy = self.context.policy;
+        let row = new_report_row(project, git_ref, Some(system));
+        // A person who names a withdrawn image wants to examine it.
+        if project.candidate.is_none()
+            && let Some(withdrawal) = find_platform_withdrawal(policy, candidate, system)
+        {
+            let detail = format!("withdrawn: {}", withdrawal.reason);
+            return vec![RebuildTask::Report(row.with_status(RebuildStatus::Withdrawn, detail))];
         }
-        Ok(tasks)
+        let Some(manifest) = find_platform_manifest(policy, candidate, system) else { return Vec::new() };
+
+        let checkout = RefToRebuild {
+            builder: &self.voter.name,
+            source: project.source_uri.as_deref(),
+            git_ref: &git_ref.name,
+            commit: &git_ref.commit,
+            refs_of_commit: all_ref_names,
+            sequence: self.voter.sequence.unwrap_or(git_ref.committer_time),
+            target: self.scope.target.as_deref(),
+            system,
+        };
+        let work = plan_rebuild_actions(policy, candidate, evidence, checkout, clock::now());
+        if work == [RebuildAction::Wait] {
+            let rejected = find_rejected_votes(policy, candidate, evidence, checkout, clock::now());
+            let row = if rejected.is_empty() { row } else { row.with_manifest(manifest) };
+            return vec![RebuildTask::Report(row.waiting(&rejected))];
+        }
+        work.into_iter().map(|work| self.to_task(project, git_ref, system, manifest, work)).collect()
     }
 
+    /// Only a refusal gets the manifest, and with it a report.
     fn to_task(
         &self,
         project: &RebuildProject,
         git_ref: &GitRef,
         system: NixSystem,
+        manifest: Digest,
         work: RebuildAction,
     ) -> RebuildTask {
         let row = new_report_row(project, git_ref, Some(system));
@@ -498,8 +465,10 @@ impl RebuildRun<'_> {
             RebuildAction::Dissented(manifest) => row
                 .with_manifest(manifest)
                 .with_status(RebuildStatus::Dissented, "differs, and the dissent is signed"),
-            RebuildAction::Contradiction(detail) => row.with_status(RebuildStatus::Contradiction, detail),
-            RebuildAction::UnlistedTarget(target) => row.with_error(
+            RebuildAction::Contradiction(detail) => {
+                row.with_manifest(manifest).with_status(RebuildStatus::Contradiction, detail)
+            }
+            RebuildAction::UnlistedTarget(target) => row.with_manifest(manifest).with_error(
                 &Error::invalid_request(format!(
                     "a vote names the target {target:?}, and the policy lists no targets"
                 ))
@@ -521,7 +490,9 @@ impl RebuildRun<'_> {
     ) -> RebuildTask {
         if let Some((reason, detail)) = order.missing_proof.as_ref().filter(|_| !self.retry) {
             let row = new_report_row(project, git_ref, Some(system));
-            return RebuildTask::Report(row.with_missing_proof(*reason, detail));
+            return RebuildTask::Report(
+                row.with_manifest(order.manifest).with_missing_proof(*reason, detail),
+            );
         }
 
         let nar_hashes =

@@ -1,14 +1,16 @@
 //! `rebuild`: builds the releases that other builders have voted for, and votes for those that are identical.
 //!
-//! Fetch the git refs → find the work (`find`) → build and compare (`run`) → sign (`vote`).
+//! Fetch the git refs → find the work (`find`) → build and compare (`run`) → sign (`vote`). `reports` tells the
+//! project how far each vote has come.
 
 pub(crate) mod check;
 mod difference;
 mod disk_space;
 mod find;
-mod former_sources;
 mod named_image;
+mod nar_hash_guard;
 mod old_builds;
+mod reports;
 mod run;
 mod since;
 mod vote;
@@ -27,9 +29,9 @@ use quorate_rebuild::is_disk_full;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::machine::BuildMachine;
 use quorate_rebuild::mirror::GitMirror;
-use quorate_rebuild::source_check::{SourceCheck, SourceProof, SourceRequirements};
+use quorate_rebuild::source_check::{FetchedSource, SourceCheck, SourceProof, SourceRequirements};
 use quorate_rebuild::state::StateFolder;
-use quorate_report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, RebuildSubject};
+use quorate_report::rebuild::{RebuildReport, RebuildRow, RebuildStatus};
 use quorate_system::clock;
 use quorate_system::messages::Messages;
 use quorate_types::error::{Error, ErrorKind};
@@ -39,6 +41,9 @@ pub(crate) use since::TagTimeLimit;
 pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
 
 use quorate_judge::context::JudgingContext;
+
+const OFF_BRANCH_HINT: &str = "ask the project who pushed it. For a backport, first protect its branch on the forge, and then \
+    name all branches, as in `--on-branch 'main,release/*'`. `quorate explain source-off-branch` has more";
 
 /// An image repository and the git repository that it is built from.
 pub(crate) struct RebuildProject {
@@ -51,6 +56,8 @@ pub(crate) struct RebuildProject {
     pub(crate) source_uri: Option<String>,
     /// The full patterns of `--ref`. Empty: all branches and tags that the policy allows.
     pub(crate) refs: Vec<Glob>,
+    /// The branches that `--ref` or the owner's own policy names.
+    pub(crate) built_branches: Vec<Glob>,
     pub(crate) systems: Vec<NixSystem>,
 }
 
@@ -68,6 +75,15 @@ pub(crate) struct RebuildScope {
 }
 
 impl RebuildProject {
+    fn to_source<'a>(&'a self, mirror: &'a GitMirror) -> FetchedSource<'a> {
+        FetchedSource {
+            mirror,
+            url: &self.url,
+            uri: self.source_uri.as_deref(),
+            built_branches: &self.built_branches,
+        }
+    }
+
     fn includes_job(&self, job: &RebuildJob) -> bool {
         job.repository == self.repository
             && job.source_uri == self.source_uri
@@ -90,32 +106,32 @@ enum RebuildTask<Job = RebuildJob> {
 /// A task after the checks of its source.
 type CheckedTask = RebuildTask<(RebuildJob, SourceProof)>;
 
-impl CheckedTask {
-    /// The repository, ref, commit and platform of the task.
-    fn subject(&self) -> RebuildSubject {
-        match self {
-            Self::Report(row) => row.subject(),
-            Self::Run((job, _)) => {
-                RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system))
-                    .subject()
-            }
-        }
+/// The git repositories that a run has fetched, by their addresses.
+#[derive(Default)]
+pub(crate) struct FetchedMirrors(BTreeMap<String, GitMirror>);
+
+impl FetchedMirrors {
+    /// Fetches a repository once for each run, and notes its new git tags.
+    pub(crate) async fn fetch(
+        &mut self,
+        url: &str,
+        source_uri: Option<&str>,
+        folder: &mut StateFolder,
+    ) -> Result<&GitMirror, Error> {
+        let mirror = match self.0.entry(url.to_owned()) {
+            Entry::Occupied(fetched) => fetched.into_mut(),
+            Entry::Vacant(new) => new.insert(GitMirror::fetch(folder.path(), url, source_uri).await?),
+        };
+        let now = clock::now();
+        folder.state.new_tags.extend(mirror.new_tags.drain(..).map(|tag| (tag, now)));
+        Ok(mirror)
     }
 }
 
-/// After a move, the former and the new source have the same releases. Each is built and reported once: for the first
-/// source that can build it, or else for the first source that has it.
-fn keep_one_source_for_each_build(
-    mut tasks: Vec<(&RebuildProject, CheckedTask)>,
-) -> Vec<(&RebuildProject, CheckedTask)> {
-    let builds = tasks.iter().filter(|(_, task)| matches!(task, RebuildTask::Run(_)));
-    let mut sources = BTreeMap::new();
-    for (project, task) in builds.chain(&tasks) {
-        sources.entry(task.subject()).or_insert_with(|| project.url.clone());
-    }
-
-    tasks.retain(|(project, task)| sources.get(&task.subject()) == Some(&project.url));
-    tasks
+/// The row of a job, before its result.
+fn new_job_row(job: &RebuildJob) -> RebuildRow {
+    RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system))
+        .with_manifest(job.manifest)
 }
 
 /// The row of a project whose work is not known. A full disk stays until a person acts, so it is notified.
@@ -136,12 +152,14 @@ fn try_saving_state(folder: &StateFolder) -> Result<Option<Error>, Error> {
 }
 
 /// One run.
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent setting")]
 pub(crate) struct RebuildRun<'a> {
     pub(crate) registry: &'a Registry,
     /// The time limit for the requests of one step.
     pub(crate) step_timeout: Duration,
-    /// `None` without a policy.
-    pub(crate) context: Option<JudgingContext<'a>>,
+    pub(crate) context: JudgingContext<'a>,
+    /// Whether the policy comes from the source, and not from the owner of this machine (invariant 57).
+    pub(crate) is_policy_fetched: bool,
     pub(crate) scope: RebuildScope,
     pub(crate) source_requirements: SourceRequirements,
     pub(crate) voter: VoterSettings,
@@ -160,6 +178,8 @@ pub(crate) struct RebuildRun<'a> {
     pub(crate) dry_run: bool,
     /// Whether to forget all earlier results and failures, and to replace votes that lack a proof.
     pub(crate) retry: bool,
+    /// Whether no earlier round of this process has found out that the registry takes this builder's votes.
+    pub(crate) checks_upload: bool,
     pub(crate) messages: &'a dyn Messages,
     pub(crate) format_request: FormatRequestCallback<'a>,
 }
@@ -167,7 +187,7 @@ pub(crate) struct RebuildRun<'a> {
 impl RebuildRun<'_> {
     /// Names the systems for which a release also needs this builder's vote, and which this run does not build.
     fn note_unbuilt_systems(&self) {
-        let Some(JudgingContext { policy, .. }) = &self.context else { return };
+        let policy = self.context.policy;
         let builder = policy.builders().iter().find(|builder| builder.name == self.voter.name);
 
         let mut others = BTreeSet::new();
@@ -193,18 +213,15 @@ impl RebuildRun<'_> {
     /// Does all work, and also returns the jobs that still need a build. The failure of one job is a row of the report.
     pub(crate) async fn run(
         &self,
+        mut mirrors: FetchedMirrors,
         folder: &mut StateFolder,
     ) -> Result<(RebuildReport, Vec<RebuildJob>), Error> {
-        if let Some(machine) = &self.machine {
-            machine.check(self.messages).await?;
-            if !self.dry_run {
-                machine.prepare(self.messages)?;
-            }
+        if let Some(machine) = self.machine.as_ref().filter(|_| !self.dry_run) {
+            machine.prepare(self.messages)?;
         }
         self.forget_old_builds(&mut folder.state).await;
         self.note_unbuilt_systems();
 
-        let mut mirrors = BTreeMap::new();
         let mut tasks = Vec::new();
         let mut rows = Vec::new();
         let mut unread = Vec::new();
@@ -227,16 +244,16 @@ impl RebuildRun<'_> {
             old_results: self.list_old_results(&tasks, &unread),
             messages: self.messages,
         };
-        let tasks =
-            tasks.into_iter().map(|(project, task)| (project, self.confirm_by_all_sources(task, &mirrors)));
+        Box::pin(self.report_search(&tasks)).await;
 
         let mut unbuilt = Vec::new();
-        for (project, task) in keep_one_source_for_each_build(tasks.collect()) {
-            match (task, mirrors.get(&project.url)) {
+        for (project, task) in tasks {
+            match (task, mirrors.0.get(&project.url)) {
                 (RebuildTask::Report(row), _) => rows.push(row),
                 (RebuildTask::Run((job, SourceProof { signer, branch })), Some(mirror)) => {
                     let row =
                         Box::pin(self.run_job(&job, mirror, &kept, folder)).await.with_source(signer, branch);
+                    Box::pin(self.report_row(&job.repository, &row)).await;
                     if matches!(row.status, RebuildStatus::Unbuilt | RebuildStatus::Failed) {
                         unbuilt.push(job);
                     }
@@ -247,6 +264,8 @@ impl RebuildRun<'_> {
             }
         }
 
+        let denials = Box::pin(self.list_upload_denials(&rows)).await;
+        rows.extend(denials);
         if let (Some(error), Some(project)) = (save_error, self.scope.projects.last())
             && !rows.iter().any(RebuildRow::lacks_space)
         {
@@ -261,16 +280,11 @@ impl RebuildRun<'_> {
     async fn find_project_tasks(
         &self,
         project: &RebuildProject,
-        mirrors: &mut BTreeMap<String, GitMirror>,
+        mirrors: &mut FetchedMirrors,
         folder: &mut StateFolder,
     ) -> Result<Vec<CheckedTask>, Error> {
-        let mirror = match mirrors.entry(project.url.clone()) {
-            Entry::Occupied(fetched) => fetched.into_mut(),
-            Entry::Vacant(new) => new
-                .insert(GitMirror::fetch(folder.path(), &project.url, project.source_uri.as_deref()).await?),
-        };
-        let now = clock::now();
-        folder.state.new_tags.extend(mirror.new_tags.drain(..).map(|tag| (tag, now)));
+        let mirror = mirrors.fetch(&project.url, project.source_uri.as_deref(), folder).await?;
+        self.source_requirements.check_can_apply(project.to_source(mirror)).await?;
 
         let tasks = match &self.given_jobs {
             Some(jobs) => {
@@ -296,15 +310,15 @@ impl RebuildRun<'_> {
         project: &RebuildProject,
         mirror: &GitMirror,
     ) -> CheckedTask {
-        let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
-        RebuildTask::Report(
-            match self.source_requirements.check_job(mirror, &job, project.source_uri.as_deref()).await {
-                Ok(SourceCheck::Passed(proof)) => return RebuildTask::Run((job, proof)),
-                Ok(SourceCheck::Unsigned(detail)) => row.with_status(RebuildStatus::Unsigned, detail),
-                Ok(SourceCheck::OffBranch(detail)) => row.with_status(RebuildStatus::OffBranch, detail),
-                Err(error) => row.with_error(&error),
-            },
-        )
+        let row = new_job_row(&job);
+        RebuildTask::Report(match self.source_requirements.check_job(project.to_source(mirror), &job).await {
+            Ok(SourceCheck::Passed(proof)) => return RebuildTask::Run((job, proof)),
+            Ok(SourceCheck::Unsigned(detail)) => row.with_status(RebuildStatus::Unsigned, detail),
+            Ok(SourceCheck::OffBranch(detail)) => {
+                row.with_status(RebuildStatus::OffBranch, detail).with_hint(OFF_BRANCH_HINT.to_owned())
+            }
+            Err(error) => row.with_error(&error),
+        })
     }
 
     /// A client with a new time limit, because a build may take hours.
@@ -313,8 +327,15 @@ impl RebuildRun<'_> {
     }
 
     fn agreement(&self, repository: &Repository, target: Option<&str>) -> AgreementLevel {
-        self.context.as_ref().map_or_else(AgreementLevel::default, |context| {
-            context.policy.agreement_for_target(repository, target)
-        })
+        self.context.policy.agreement_for_target(repository, target)
+    }
+
+    /// The repository that gets this builder's votes for the images of `repository`.
+    fn vote_repository<'r>(&'r self, repository: &'r Repository) -> &'r Repository {
+        self.voter.votes_to.as_ref().unwrap_or(repository)
+    }
+
+    fn stores_votes(&self) -> bool {
+        self.sign.is_some() && !self.dry_run
     }
 }

@@ -42,17 +42,15 @@ impl RebuildRun<'_> {
     ) -> Result<Vec<&'m GitRef>, Error> {
         let manifest = fetch_required_manifest(&self.step_registry(), image).await?;
         let digest = manifest.digest;
-        let mut voted_commits: Vec<CommitHash> = Vec::new();
-        if let Some(context) = &self.context {
-            let context = context.with_deadline(self.step_timeout);
-            let gathered = context.fetch_verified_votes(&project.repository, manifest).await?;
-            let votes = gathered.evidence.attestations.iter();
-            let of_builders = votes.filter(|vote| context.policy.find_builder(vote.signer()).is_some());
-            voted_commits.extend(of_builders.map(|vote| vote.statement().build.commit.clone()));
-        }
+        let context = self.context.with_deadline(self.step_timeout);
+        let gathered = context.fetch_verified_votes(&project.repository, manifest).await?;
+        let votes = gathered.evidence.attestations.iter();
+        let of_builders = votes.filter(|vote| context.policy.find_builder(vote.signer()).is_some());
+        let voted_commits: Vec<&CommitHash> =
+            of_builders.map(|vote| &vote.statement().build.commit).collect();
 
         let is_of_image = |git_ref: &&GitRef| {
-            voted_commits.contains(&git_ref.commit) || self.is_candidate_of(image, git_ref)
+            voted_commits.contains(&&git_ref.commit) || self.is_candidate_of(image, git_ref)
         };
         let allowed = self.allowed_refs(project, mirror);
         let refs: Vec<&GitRef> = allowed.iter().copied().filter(is_of_image).collect();
@@ -91,14 +89,6 @@ impl RebuildRun<'_> {
     }
 
     async fn unknown_commit_error(&self, image: &Reference, digest: Digest, refs: Vec<&GitRef>) -> Error {
-        let (cause, elsewhere) = match self.context {
-            Some(_) => (
-                "no builder of the policy has voted for it here",
-                format!("{VOTES_ELSEWHERE_ADVICE}. Otherwise, "),
-            ),
-            None => ("without `--policy`, no vote is read", String::new()),
-        };
-
         // The search is only for the hint, so a failed read leads to the request that needs no search.
         let found = self.find_working_request(image, digest, refs).await.ok().flatten();
         let request = found.unwrap_or(WorkingRequest::Repository);
@@ -113,8 +103,10 @@ impl RebuildRun<'_> {
         };
 
         let command = (self.format_request)(image, &request).map(|command| format!(":\n{command}"));
-        Error::invalid_request(format!("the commit of `{image}` is not known: {cause}"))
-            .hint(elsewhere + &advice + &command.unwrap_or_default())
+        Error::invalid_request(format!(
+            "the commit of `{image}` is not known: no builder of the policy has voted for it here"
+        ))
+        .hint(format!("{VOTES_ELSEWHERE_ADVICE}. Otherwise, {advice}{}", command.unwrap_or_default()))
     }
 
     /// Searches the newest refs for one whose candidate or version tag points to the image with this digest.

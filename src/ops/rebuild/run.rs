@@ -1,6 +1,5 @@
 //! Builds one job, and builds it again if the result differs.
 
-use quorate_rebuild::caveat::explain_old_nix;
 use quorate_rebuild::job::{RebuildJob, ResultRefScope};
 use quorate_rebuild::job_folder::JobFolder;
 use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
@@ -14,8 +13,9 @@ use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::attestation::BuildContent;
 
-use super::RebuildRun;
 use super::disk_space::{FIRST_BUILD, KeptBuilds, SECOND_BUILD, list_build_folders};
+use super::vote::uncounted_vote_error;
+use super::{RebuildRun, new_job_row};
 
 /// Why a job has no result.
 enum JobFailure {
@@ -38,8 +38,7 @@ impl RebuildRun<'_> {
         kept: &KeptBuilds<'_>,
         folder: &mut StateFolder,
     ) -> RebuildRow {
-        let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system))
-            .with_manifest(job.manifest);
+        let row = new_job_row(job);
         let id = self.build_id(job);
         if !folder.state.builds.contains_key(&id) {
             folder.state.builds.entry(id.clone()).or_default().used = clock::now();
@@ -88,6 +87,9 @@ impl RebuildRun<'_> {
         row: RebuildRow,
     ) -> Result<RebuildRow, JobFailure> {
         let mut statement = self.prepare_statement(job, mirror).await?;
+        if let Some((reason, detail)) = self.predict_rejection(job, &statement) {
+            return Ok(row.with_error(&uncounted_vote_error(reason, &detail)).with_reason(reason));
+        }
         if self.dry_run {
             return Ok(row.with_status(RebuildStatus::Unbuilt, "would be built"));
         }
@@ -129,10 +131,6 @@ impl RebuildRun<'_> {
         }
 
         let row = self.report_difference(job, &folders[1], record, row).await;
-        if let Some(doubt) = explain_old_nix(&folders[0]) {
-            let detail = format!("{}; no dissent is signed, because {doubt}", row.detail);
-            return Ok(row.with_error(&doubt).with_status(RebuildStatus::Differs, detail));
-        }
         Ok(self.dissent_if_requested(job, statement, row).await)
     }
 
@@ -205,7 +203,7 @@ impl RebuildRun<'_> {
         job.folder_name(scope)
     }
 
-    fn build_folder(&self, job: &RebuildJob, build_number: usize) -> BuildFolder {
+    pub(super) fn build_folder(&self, job: &RebuildJob, build_number: usize) -> BuildFolder {
         BuildFolder::new(&self.builds_folder, &self.build_id(job), build_number)
     }
 
@@ -238,7 +236,7 @@ impl RebuildRun<'_> {
             && clock::now() < failure.retry_at
         {
             let retry = format!(
-                "the next attempt is at {:.0}, or now if you restart `rebuild` with `--retry`",
+                "the next attempt is at {:.0}, or now with `--retry`. A restart of the service also repeats it",
                 failure.retry_at
             );
             let hint = failure.hint.as_ref().map_or(retry.clone(), |hint| format!("{hint}; {retry}"));
@@ -261,6 +259,7 @@ impl RebuildRun<'_> {
                 short_ref_name(&job.git_ref),
                 job.system.platform()
             ));
+            Box::pin(self.report_start_of_build(job)).await;
         }
 
         let attempt = match build_number {

@@ -2,7 +2,6 @@
 
 use futures_util::future::LocalBoxFuture;
 use quorate_clients::registry::is_denied;
-use quorate_judge::context::JudgingContext;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::mirror::GitMirror;
 use quorate_report::attest::{AttestOutcome, SignedVoteReport};
@@ -27,6 +26,9 @@ const FAILED_DOWNLOADS: [&str; 2] =
 const OTHER_CONTENT: [&str; 2] =
     [BuildMismatchCode::LayerDiffers.code(), BuildMismatchCode::LayersDiffer.code()];
 
+const OTHER_NAR_HASH_HINT: &str = "let all builders vote for the same output. If the verifiers have `agree = \"image\"`, or a waiver \
+    for that vote, review the policy and name your copy with `--policy FILE`";
+
 /// Runs `attest` with a fresh login and identity token.
 pub(crate) type SignVoteCallback<'a> =
     &'a dyn Fn(VoteRequest) -> LocalBoxFuture<'a, Result<Vec<AttestOutcome>, Error>>;
@@ -48,9 +50,9 @@ pub(crate) struct VoterSettings {
 impl RebuildRun<'_> {
     /// A run without work would not show that the policy has revoked this builder's key.
     pub(super) fn warn_of_revoked_key(&self) {
-        if let (Some(context), Some(key)) = (&self.context, &self.voter.key)
+        if let Some(key) = &self.voter.key
             && let Some((reason, _)) =
-                predict_signer_rejection(context.policy, &key.clone().into(), clock::now())
+                predict_signer_rejection(self.context.policy, &key.clone().into(), clock::now())
             && is_revocation(reason)
         {
             self.messages
@@ -59,9 +61,6 @@ impl RebuildRun<'_> {
     }
 
     /// The statement for a job. The caller adds the result.
-    ///
-    /// # Errors
-    /// If the policy would not count the vote. Then nothing is built.
     pub(super) async fn prepare_statement(
         &self,
         job: &RebuildJob,
@@ -88,15 +87,18 @@ impl RebuildRun<'_> {
         build
             .to_predicate()
             .map_err(|why| Error::invalid_request(format!("the vote would be invalid: {why}")))?;
+        Ok(build)
+    }
 
-        let Some(JudgingContext { policy, .. }) = self.context else { return Ok(build) };
-        let key = self.voter.key.as_ref();
-        let rejection = predict_vote_rejection(policy, &job.repository, &build, key)
-            .or_else(|| predict_signer_rejection(policy, &key?.clone().into(), clock::now()));
-        match rejection {
-            Some((reason, detail)) => Err(uncounted_vote_error(reason, &detail)),
-            None => Ok(build),
-        }
+    /// Why the policy would not count the vote. Then nothing is built.
+    pub(super) fn predict_rejection(
+        &self,
+        job: &RebuildJob,
+        build: &BuildPredicate,
+    ) -> Option<(Reason, String)> {
+        let (policy, key) = (self.context.policy, self.voter.key.as_ref());
+        predict_vote_rejection(policy, &job.repository, build, key)
+            .or_else(|| predict_signer_rejection(policy, &key?.clone().into(), clock::now()))
     }
 
     /// Votes for a build with the expected result, if the published layers are those of its configuration.
@@ -106,6 +108,14 @@ impl RebuildRun<'_> {
         build: BuildPredicate,
         row: RebuildRow,
     ) -> Result<RebuildRow, Error> {
+        let Some(content) = Box::pin(self.fit_to_other_votes(job, build.content)).await? else {
+            let detail = "the image is identical, but another vote states another narHash, so this vote could block the release";
+            return Ok(row
+                .with_status(RebuildStatus::Differs, detail)
+                .with_hint(OTHER_NAR_HASH_HINT.to_owned()));
+        };
+        let build = BuildPredicate { content, ..build };
+
         let record_dissent = false;
         Ok(match self.attest_if_signing(job, build.clone(), record_dissent).await? {
             None => row.with_status(RebuildStatus::Built, "identical, not signed yet"),
@@ -217,7 +227,7 @@ impl RebuildRun<'_> {
         }
         let Some(sign) = self.sign else { return Ok(None) };
 
-        let policy = self.context.as_ref().map(|context| context.policy);
+        let policy = Some(self.context.policy);
         let options = VoteOptions {
             record_dissent,
             sign_again: job.renews_vote,
@@ -228,10 +238,11 @@ impl RebuildRun<'_> {
         let request = VoteRequest {
             image: job.repository.at_digest(job.manifest),
             builds: vec![build],
-            vote_repository: self.voter.votes_to.as_ref().unwrap_or(&job.repository).clone(),
+            vote_repository: self.vote_repository(&job.repository).clone(),
             slot: self.voter.slot.clone(),
             agreement: self.agreement(&job.repository, job.target.as_deref()),
             sign_for_contracts: needs_contract_signature(policy, &job.repository, self.voter.key.as_ref()),
+            keeps_address: self.is_policy_fetched,
             options,
         };
 
@@ -245,7 +256,7 @@ impl RebuildRun<'_> {
     }
 
     /// Extends the hint of an error with which the project's registry refuses a vote.
-    fn offer_own_repository(&self, error: Error) -> Error {
+    pub(super) fn offer_own_repository(&self, error: Error) -> Error {
         if self.voter.votes_to.is_some() || !is_denied(&error) {
             return error;
         }

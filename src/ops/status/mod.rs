@@ -40,7 +40,7 @@ use futures_util::future::join;
 use futures_util::stream::{self, StreamExt as _};
 use quorate_clients::registry::{are_pulls_reserved, is_registry_limit_error};
 use quorate_report::printed_command::UserOptions;
-use quorate_report::status::RepositoryStatus;
+use quorate_report::status::{ReleaseState, RepositoryStatus};
 use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
@@ -53,6 +53,7 @@ pub(crate) use self::state::ends_soon;
 use quorate_judge::context::JudgingContext;
 
 use self::tags::{RepositoryTags, TaggedImage};
+use crate::ops::builder_reports::read_builder_reports;
 use crate::ops::promote::PromotionAdvisor;
 
 /// Enough to read the releases that are shown by default, and some candidates, in one round.
@@ -134,9 +135,24 @@ impl<'a> StatusRun<'a> {
         } else if self.new_context.is_none() {
             Box::pin(self.withhold_commands_for_further_versions(&mut status)).await;
             Box::pin(self.mark_taken_versions(&mut status, &tags.listed)).await;
+            if public.is_none() {
+                Box::pin(self.add_builder_reports(&mut status)).await;
+            }
         }
         status.remedies = self.list_remedies(&status, public.map(|public| public.build));
         ReadRepository { status, tags }
+    }
+
+    async fn add_builder_reports(&self, RepositoryStatus { repository, rows, .. }: &mut RepositoryStatus) {
+        let repository = &*repository;
+        let waiting = rows.iter_mut().filter(|row| row.state == ReleaseState::Waiting);
+        let reads = waiting.map(async |row| {
+            if let Some(outlook) = &row.outlook {
+                row.builder_reports =
+                    read_builder_reports(&self.context, repository, outlook, &row.votes).await;
+            }
+        });
+        stream::iter(reads).buffered(MAX_CONCURRENT_IMAGES).collect::<()>().await;
     }
 
     /// Judges the images in this order, several at a time.

@@ -78,9 +78,9 @@ impl Project {
         .exits(0);
     }
 
-    /// From now on, `basement` gets another image for the last commit than CI got. Later commits are reproducible again.
-    fn change_package(&self) {
-        let commit = self.upstream.git(&["rev-parse", "HEAD"]);
+    /// From now on, `basement` gets another image for this version than CI got. Later commits are reproducible again.
+    fn change_package(&self, version: &str) {
+        let commit = self.upstream.git(&["rev-parse", &format!("v{version}")]);
         let hook = format!("if [ $(git rev-parse HEAD) = {commit} ]; then cp ~/other.tar \"$RESULT\"; fi\n");
         self.upstream.env.write("hook", self.upstream.read("hook") + &hook);
     }
@@ -163,13 +163,17 @@ fn release_a_fix_while_the_builder_is_down(project: &mut Project) {
     let (script, _) = script.split_once("```").unwrap();
     let script = script.replace("--signed-by allowed_signers", "").replace("2026-12-30T09:41:07Z", "2d");
     project.upstream.env.write("run", script.replace("ghcr.io/acme/app", &project.upstream.env.repository()));
-    for start in ["quorate key generate", "quorate policy add-builder", "sh run"] {
-        project.run(&find_line(OPERATIONS_PAGE, start).replace("../", "").replace("1.6.1", "1.0.1")).exits(0);
-    }
+    let run_step = |start| {
+        project.run(&find_line(OPERATIONS_PAGE, start).replace("../", "").replace("1.6.1", "1.0.1")).exits(0)
+    };
+    run_step("quorate key generate");
+    run_step("quorate policy add-builder");
+    project.upstream.push_policy(&project.upstream.env.read_policy());
+    run_step("sh run");
     project.promote("1.0.1").exits(0);
 
     // The builder returns after a package has changed. Its difference is a finding, until its owner leaves the fix out.
-    project.change_package();
+    project.change_package("1.0.1");
     project.run_round().exits(1).notes("differs");
     project.run_round().exits(1).notes("differs");
     let now = wait_for_next_second();
@@ -183,7 +187,7 @@ fn release_a_fix_while_the_builder_is_down(project: &mut Project) {
 fn recover_from_changed_packages(project: &mut Project) {
     // If the builder's result is the right one today, the CI jobs get it too when they run again.
     project.tag_version("1.0.2");
-    project.change_package();
+    project.change_package("1.0.2");
     project.run_round().exits(1).notes("differs");
     project.run_ci_jobs("1.0.2", "other.tar");
     project.run_round().exits(0);
@@ -191,7 +195,7 @@ fn recover_from_changed_packages(project: &mut Project) {
     project.assert_clean("1.0.2", &["latest"]);
 
     project.tag_version("1.1.0");
-    project.change_package();
+    project.change_package("1.1.0");
     project.run_round().exits(1).notes("differs");
     let refused = project.promote("1.1.0").exits(1).notes("1 vote is missing on linux/amd64: basement");
     assert!(!refused.stderr.contains("spare"), "{}", refused.stderr);

@@ -26,7 +26,7 @@ cp "$(echo "$4" | cut -d. -f3).tar" "$RESULT"
 if [ -e "$HOME/hook" ]; then . "$HOME/hook"; fi"#;
 
 pub(crate) fn new_project() -> UpstreamProject {
-    let project = UpstreamProject::new();
+    let project = UpstreamProject { builds_flakes: true, ..UpstreamProject::new() };
     project.install_script("nix", &format!("{NIX_PRELUDE}\n{FAKE_BUILD}"));
     project.install_script("bwrap", FAKE_BWRAP);
     project.env.write("other.tar", build_image("amd64", "other").docker_archive());

@@ -856,7 +856,10 @@ fn each_forge_can_read_votes_from_the_repository_of_the_second_builder() {
             "--job-image",
             "a.example/b:1",
         ]);
-        let run = run.exits(0).notes(setting).notes("--every 10m --votes-to REGISTRY/OWNER/votes\n");
+        let run = run
+            .exits(0)
+            .notes(setting)
+            .notes("--every 10m --package app-image --votes-to REGISTRY/OWNER/votes\n");
         run.notes("--policy quorate.toml --votes-from REGISTRY/OWNER/votes\n");
     }
 }
@@ -949,10 +952,10 @@ fn the_second_builder_checks_the_branches_that_have_the_releases() {
     let checkout = Checkout::with_origin("git@github.com:acme/app.git");
     run_git(&checkout.root(), &["symbolic-ref", "refs/remotes/origin/HEAD", "refs/remotes/origin/trunk"]);
     for (options, branches) in
-        [(&[][..], "trunk"), (&["--branch", "trunk"], "trunk"), (&["--branch", "stable"], "stable")]
+        [(&[][..], ""), (&["--branch", "trunk"], ""), (&["--branch", "stable"], "--on-branch stable ")]
     {
         let preview = checkout.run(&[&INIT[..], &["--dry-run"], options].concat()).exits(0);
-        preview.notes(&format!("--platform all --on-branch {branches} --every 10m\n"));
+        preview.notes(&format!("--key ../basement.key {branches}--every 10m "));
     }
 }
 

@@ -163,7 +163,7 @@ fn packages_with_an_architecture_go_to_their_systems() {
         let run = checkout
             .run(&["init", "--dry-run", "--source-uri", &source, "--job-image", "a.example/b:1"])
             .exits(0);
-        let run = run.notes(line).notes("--platform all --on-branch main --every 10m --package ");
+        let run = run.notes(line).notes("--key ../basement.key --every 10m --package ");
         let run = run
             .notes("amd64=.#packages.x86_64-linux.image-x86_64")
             .notes("arm64=.#packages.x86_64-linux.image-aarch64");

@@ -56,11 +56,11 @@ fn a_release_is_built_once_after_the_first_vote() {
     assert_eq!(count_builds(&project), 0);
 
     let text = project.rebuild(&["-o", "text"]).exits(0).stdout;
-    assert!(text.contains("✓ v1.0.0  linux/amd64  identical, voted\n"), "{text}");
+    assert!(text.contains("✓ v1.0.0  linux/amd64  identical, voted; on the branch main\n"), "{text}");
     assert!(project.is_approved(&commit));
     project.env.bed.registry.clear_requests();
     assert_eq!(list_build_statuses(&project.rebuild(&["--state", "new"]).exits(0)), ["v1.0.0 already"]);
-    assert!(project.env.bed.registry.writes().is_empty());
+    assert!(project.list_stored_manifests().is_empty());
     assert_eq!(project.read("builds.log"), ".#packages.x86_64-linux.app\n");
     assert_eq!(fs::read_dir(project.env.path("state/builds")).unwrap().count(), 0);
 }
@@ -127,7 +127,7 @@ fn pull_requests_and_refs_that_the_policy_excludes_are_not_built() {
     project.git(&["update-ref", "refs/pull/1/head", &commit]);
     project.git(&["tag", "--delete", "v1.0.0"]);
     project.git(&["reset", "--quiet", "--hard", &base]);
-    let rebuild = || project.rebuild(&[&project.candidate(&commit), "--ref", "*"]);
+    let rebuild = || project.rebuild(&[&project.candidate(&commit), "--ref", "*", "--on-branch", "any"]);
     assert_eq!(list_build_statuses(&rebuild().exits(1)), ["- contradiction"]);
     project.git(&["tag", "v1.0.0", &commit]);
     project.env.edit_policy("targets", "refs = [\"refs/tags/v2*\"]\ntargets");
@@ -295,7 +295,7 @@ fn no_vote_of_this_builder_replaces_a_build() {
         project.vote(&commit, MAIN_REF, "other.tar", &["--builder", "basement", "--key", key]);
         project.env.bed.registry.clear_requests();
         assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(1)), ["v1.0.0 differs"], "{key}");
-        assert!(project.env.bed.registry.writes().is_empty());
+        assert!(project.list_stored_manifests().is_empty());
     }
 }
 
@@ -424,7 +424,7 @@ fn a_difference_names_the_file_keeps_both_images_and_is_sent_once() {
         project.env.quorate(&["compare", files[0].as_str().unwrap(), IMAGE]).exits(0);
         project.env.quorate(&["compare", files[1].as_str().unwrap(), "other.tar"]).exits(0);
     }
-    assert!(project.env.bed.registry.writes().is_empty());
+    assert!(project.list_stored_manifests().is_empty());
     for _ in 0..2 {
         let run = project.rebuild(&[&options[..], &["--record-dissent"]].concat()).exits(0);
         assert_eq!(list_build_statuses(&run), ["v1.0.0 dissented"]);
@@ -441,7 +441,7 @@ fn an_unstable_build_signs_nothing() {
     project.env.write("hook", "cp ~/other.tar \"$RESULT\"; rm ~/hook");
     project.env.bed.registry.clear_requests();
     assert_eq!(list_build_statuses(&project.rebuild(&["--record-dissent"]).exits(1)), ["v1.0.0 unstable"]);
-    assert!(project.env.bed.registry.writes().is_empty());
+    assert!(project.list_stored_manifests().is_empty());
     assert_eq!(list_build_statuses(&project.rebuild(&["--retry"]).exits(0)), ["v1.0.0 voted"]);
 }
 
@@ -472,6 +472,7 @@ fn a_failed_build_is_no_difference_and_waits_for_its_next_attempt() {
         let run = project.rebuild(&[options, &["--retry", "--record-dissent"]].concat()).exits(3);
         assert!(first_build_detail(&run).contains(expected), "{}", run.stdout);
     }
+    assert!(first_build_detail(&project.rebuild(&[]).exits(3)).contains("no compiler"));
     project.env.write("hook", "");
     project.rebuild(&[]).exits(3).fails_with("the next attempt is at");
     project.env.write(
@@ -735,8 +736,9 @@ fn the_signing_half_follows_no_link_out_of_a_build() {
 }
 
 #[test]
-fn a_builder_without_a_policy_votes_once() {
+fn a_builder_without_a_policy_file_votes_once() {
     let project = new_project();
+    project.push_policy(&project.env.read_policy());
     let commit = publish_and_vote(&project, "v1.0.0");
     let line = "quorate rebuild \"$IMAGE\" --source https://github.com/acme/app --ref 'refs/tags/v*' \
                 --platform x86_64-linux --since any --newest 10 --package packages.SYSTEM.app-image \
@@ -755,7 +757,7 @@ fn the_cron_job_of_the_example_fails_after_signing_if_a_build_has_failed() {
     let env = TestEnv::start();
     let example = include_str!("../../../examples/rebuilder/cronjob.yaml");
     let lines: Vec<&str> =
-        example.lines().filter_map(|line| line.get(line.find("quorate rebuild --")?..)).collect();
+        example.lines().filter_map(|line| line.get(line.find("quorate rebuild ghcr.io")?..)).collect();
     let succeeds = |line: &str, code: u8| {
         let script = format!("mkdir -p outcome; quorate() {{ return {code}; }}; {line}");
         ProgramOutput::from_command(&mut env.script_command("sh".as_ref(), &["-c", &script])).code == 0
@@ -770,20 +772,23 @@ fn the_two_halves_in_the_examples_give_a_vote() {
     for example in ["README.md", "cronjob.yaml"] {
         let project = new_project();
         project.env.write("origin/build", COPY_SCRIPT);
+        project.push_policy(&project.env.read_policy());
         let commit = publish_and_vote(&project, "v1.0.0");
-        let shell = |line: &str| project.rebuilder_command("sh".as_ref(), &["-ec", line]);
-        ProgramOutput::from_command(&mut shell(
-            "mkdir policy secrets; cp *.toml *.pub policy; cp basement.key secrets",
-        ))
-        .exits(0);
+        let shell = |line: &str| {
+            let line = line.replace("ghcr.io/acme/app", &project.env.repository());
+            let mut shell = project.rebuilder_command("sh".as_ref(), &["-ec", &line]);
+            shell.env_remove("QUORATE_POLICY");
+            shell
+        };
+        ProgramOutput::from_command(&mut shell("mkdir secrets; cp basement.key secrets")).exits(0);
         let text = fs::read_to_string(
             Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/rebuilder").join(example),
         );
         // Signed git tags need ssh-keygen, which only the tests with peers have.
-        let text = text.unwrap().replace("\\\n", "").replace("--signed-by policy/allowed_signers", "");
+        let text = text.unwrap().replace("\\\n", "").replace("--signed-by signers/allowed_signers", "");
         let halves = text.lines().filter(|line| line.contains("-only builds"));
         let lines: Vec<&str> =
-            halves.filter_map(|line| line.get(line.find("quorate rebuild --")?..)).collect();
+            halves.filter_map(|line| line.get(line.find("quorate rebuild ghcr.io")?..)).collect();
         project
             .without_key_files(|| {
                 ProgramOutput::from_command(shell(lines[0]).env("QUORATE_REBUILD_STATE", "other"))
@@ -803,7 +808,7 @@ fn an_idle_round_downloads_no_manifest_and_notices_a_lost_vote() {
     let commit = publish_and_vote(&project, "v1.0.0");
     project.rebuild(&[]).exits(0);
     let registry = &project.env.bed.registry;
-    let own_vote = registry.writes().pop().unwrap().path;
+    let own_vote = project.list_stored_manifests().pop().unwrap();
 
     registry.clear_requests();
     let service = project

@@ -127,7 +127,7 @@ fn a_rejected_vote_is_reported_with_its_reason() {
     let run = dry_run(&[]).exits(0);
     assert_eq!(list_build_statuses(&run), ["v1.0.0 waiting"]);
     assert!(first_build_detail(&run).contains("(signer-unknown)"), "{}", run.stdout);
-    assert!(first_build_detail(&run).ends_with("update the policy on this machine)"), "{}", run.stdout);
+    assert!(first_build_detail(&run).ends_with("this builder needs the new policy)"), "{}", run.stdout);
 }
 
 #[test]
@@ -236,7 +236,8 @@ fn a_registry_that_requires_the_subject_gets_a_copy_of_the_image() {
     let own = Registry::start(RegistryOptions::default());
     let refusal = CannedResponse::status(400)
         .body("application/json", r#"{"errors":[{"code":"MANIFEST_BLOB_UNKNOWN"}]}"#);
-    own.add_fault(Fault::new(FaultAction::Status(refusal)).method("PUT").path("/manifests/").times(4));
+    // The first of these requests is the report `building`.
+    own.add_fault(Fault::new(FaultAction::Status(refusal)).method("PUT").path("/manifests/").times(5));
 
     let votes = format!("{}/home/votes", own.host());
     project.rebuild(&["--votes-to", &votes]).exits(0);
@@ -303,8 +304,8 @@ fn the_check_of_a_branch_needs_one_source() {
         .env
         .edit_policy("sources = [", &format!("sources = [\"git+https://{}/former/app\", ", former.host()));
 
-    project.rebuild(&["--on-branch", "main"]).exits(2).fails_with("needs one git repository");
-    project.rebuild(&["--on-branch", "main", "--source", quorate_support::SOURCE]).exits(0);
+    project.rebuild(&[]).exits(2).fails_with("has several sources");
+    project.rebuild(&["--source", quorate_support::SOURCE]).exits(0);
     former.assert_not_contacted();
 }
 

@@ -5,13 +5,27 @@ use base64::engine::general_purpose::STANDARD;
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, FaultAction, client};
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
-use quorate_support::{ProgramOutput, SOURCE, build_image};
+use quorate_support::{ProgramOutput, build_image};
+use quorate_types::oci::Digest;
 use serde_json::Value;
 
 use super::fake_nix::{IMAGE, new_project, publish_candidate};
 use crate::votes::other_tool::attach_statement;
 
 const DISSENT: &[&str] = &["--record-dissent"];
+
+/// The first builder's statement about the candidate of a commit. The registry does not get that vote.
+fn sign_statement(project: &UpstreamProject, commit: &str) -> Value {
+    project.vote(commit, "refs/tags/v1.0.0", IMAGE, &["--no-attach", "--vote-out", "first.vote"]);
+    let bundle: Value = serde_json::from_str(&project.read("first.vote")).unwrap();
+    let payload = STANDARD.decode(bundle["dsseEnvelope"]["payload"].as_str().unwrap()).unwrap();
+    serde_json::from_slice(&payload).unwrap()
+}
+
+fn attach_first_vote(project: &UpstreamProject, image: &Image, statement: &Value) {
+    let predicate = (statement["predicateType"].as_str().unwrap(), &statement["predicate"]);
+    attach_statement(&project.env, image, "github", predicate, true);
+}
 
 /// A project whose quorum is 1.
 struct ForgedRelease {
@@ -28,11 +42,8 @@ impl ForgedRelease {
         project.env.edit_policy("quorum = 2", "quorum = 1\nsingle = true");
         project.install_script("notify", "cat >>notifications; echo >>notifications");
         let commit = publish_candidate(&project, "v1.0.0", "one");
-        project.vote(&commit, "refs/tags/v1.0.0", IMAGE, &["--no-attach", "--vote-out", "first.vote"]);
-
-        let bundle: Value = serde_json::from_str(&project.read("first.vote")).unwrap();
-        let payload = STANDARD.decode(bundle["dsseEnvelope"]["payload"].as_str().unwrap()).unwrap();
-        Self { project, commit, statement: serde_json::from_slice(&payload).unwrap() }
+        let statement = sign_statement(&project, &commit);
+        Self { project, commit, statement }
     }
 
     /// Publishes `blob` as the gzip layer of the candidate, with the first vote.
@@ -45,8 +56,7 @@ impl ForgedRelease {
         let image = build_image("amd64", "one").with_layer(blob, media_type);
         image.push(&env.host(), "acme/app", &format!("git-{}", self.commit)).unwrap();
 
-        let predicate = (self.statement["predicateType"].as_str().unwrap(), &self.statement["predicate"]);
-        attach_statement(env, &image, "github", predicate, true);
+        attach_first_vote(&self.project, &image, &self.statement);
         assert!(self.is_approved());
         image
     }
@@ -131,7 +141,7 @@ fn a_failed_download_is_no_finding() {
         assert_eq!(list_build_statuses(&release.rebuild(DISSENT).exits(3)), ["v1.0.0 failed"]);
         registry.clear_faults();
     }
-    assert!(registry.writes().is_empty());
+    assert!(release.project.list_stored_manifests().is_empty());
 
     assert_eq!(list_build_statuses(&release.rebuild(DISSENT).exits(0)), ["v1.0.0 voted"]);
     assert_eq!(release.count_notifications(), 0);
@@ -168,11 +178,15 @@ fn a_notification_of_an_earlier_version_only_covers_one_image() {
 
 #[test]
 fn a_layer_that_cannot_be_read_does_not_hide_a_forged_one() {
+    quorate::init().unwrap();
     let project = new_project();
     let env = &project.env;
+    env.edit_policy("quorum = 2", "quorum = 2\nsingle = true");
     env.write(IMAGE, image::layered_archive(&["one", "two"].map(|text| build_image("amd64", text).layer)).0);
-    let tag = format!("git-{}", project.commit_and_tag("v1.0.0"));
+    let commit = project.commit_and_tag("v1.0.0");
+    let tag = format!("git-{commit}");
     env.quorate(&["push", IMAGE, &env.reference(&tag)]).exits(0);
+    let statement = sign_statement(&project, &commit);
     let manifest = client::get_manifest(&env.host(), "acme/app", &tag).unwrap().body;
     let mut manifest: Value = serde_json::from_slice(&manifest).unwrap();
 
@@ -180,11 +194,15 @@ fn a_layer_that_cannot_be_read_does_not_hide_a_forged_one() {
     manifest["layers"].as_array_mut().unwrap().reverse();
     let bytes = serde_json::to_vec(&manifest).unwrap();
     assert_eq!(client::put_manifest(&env.host(), "acme/app", &tag, image::MANIFEST, &bytes).unwrap(), 201);
+    let manifest_digest = Digest::of(&bytes).to_string();
+    attach_first_vote(
+        &project,
+        &Image { manifest: bytes, manifest_digest, ..build_image("amd64", "") },
+        &statement,
+    );
     let [withheld, forged] = [0, 1].map(|index| manifest["layers"][index]["digest"].as_str().unwrap());
     env.bed.registry.add_fault(Fault::status(403).path(withheld));
 
-    let mut rebuild = project.rebuild_command(&[&env.repository(), "--source", SOURCE, "--target", "app"]);
-    let detail =
-        first_build_detail(&ProgramOutput::from_command(rebuild.env_remove("QUORATE_POLICY")).exits(1));
+    let detail = first_build_detail(&project.rebuild(&[]).exits(1));
     assert!(detail.contains(forged) && detail.ends_with("(layer-differs)"), "{detail}");
 }

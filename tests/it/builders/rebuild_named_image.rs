@@ -1,16 +1,17 @@
-//! `rebuild` of one named image, also by a volunteer who is not in the policy yet.
+//! `rebuild` of one named image, also if no vote names its commit.
 
 use std::path::Path;
 
 use quorate_support::upstream::{UpstreamProject, list_build_statuses};
 use quorate_support::{ProgramOutput, SOURCE};
 
-use super::fake_nix::{new_project, publish_and_vote};
+use super::fake_nix::{IMAGE, new_project, publish_candidate};
 
-/// A project that has released `v1.4.2` as `1.4.2` and `latest`, and the commit of this release.
+/// A project that has released `v1.4.2` as `1.4.2` and `latest` without a vote, and the commit of this release.
 fn start_with_release() -> (UpstreamProject, String) {
     let project = new_project();
-    let commit = publish_and_vote(&project, "v1.4.2");
+    project.push_policy(&project.env.read_policy());
+    let commit = publish_candidate(&project, "v1.4.2", "one");
     for tag in ["1.4.2", "latest"] {
         project.env.move_tag_by_hand(tag, &format!("git-{commit}"));
     }
@@ -18,7 +19,7 @@ fn start_with_release() -> (UpstreamProject, String) {
     (project, commit)
 }
 
-fn run_without_policy(project: &UpstreamProject, line: &str) -> ProgramOutput {
+fn run_without_policy_file(project: &UpstreamProject, line: &str) -> ProgramOutput {
     let mut shell = project.rebuilder_command(Path::new("sh"), &["-ec", line]);
     ProgramOutput::from_command(shell.env_remove("QUORATE_POLICY"))
 }
@@ -30,9 +31,9 @@ fn format_first_try(image: &str, options: &str) -> String {
 /// Checks that the first try blames no vote, and returns the statuses of the command that it prints.
 #[track_caller]
 fn follow_hint(project: &UpstreamProject, image: &str, options: &str) -> Vec<String> {
-    let stop = run_without_policy(project, &format_first_try(image, options)).exits(2);
+    let stop = run_without_policy_file(project, &format_first_try(image, options)).exits(2);
     assert_eq!(stop.json()["outcome"], "invalid");
-    list_build_statuses(&run_without_policy(project, stop.stderr.lines().last().unwrap()).exits(0))
+    list_build_statuses(&run_without_policy_file(project, stop.stderr.lines().last().unwrap()).exits(0))
 }
 
 #[test]
@@ -40,7 +41,7 @@ fn a_release_leads_to_its_candidate() {
     let (project, _) = start_with_release();
     let by_digest = format!("{}@{}", project.env.repository(), project.env.tag_digest("latest").unwrap());
     for image in [project.env.reference("1.4.2"), project.env.reference("latest"), by_digest] {
-        assert_eq!(follow_hint(&project, &image, ""), ["v1.4.2 unbuilt"], "{image}");
+        assert_eq!(follow_hint(&project, &image, ""), ["v1.4.2 waiting"], "{image}");
     }
 }
 
@@ -50,7 +51,7 @@ fn a_release_without_a_candidate_leads_to_its_git_tag() {
     for tag in ["1.4.2", "latest"] {
         let statuses =
             follow_hint(&project, &project.env.reference(tag), "--commit-prefix absent- --ref 'v1.4*'");
-        assert_eq!(statuses, ["v1.4.2 unbuilt"], "{tag}");
+        assert_eq!(statuses, ["v1.4.2 waiting"], "{tag}");
     }
 }
 
@@ -59,7 +60,7 @@ fn an_image_of_no_known_commit_leads_to_the_repository() {
     let (project, _) = start_with_release();
     project.env.push("stranger", "amd64", "stranger");
     let image = project.env.reference("stranger");
-    assert_eq!(follow_hint(&project, &image, ""), ["v1.4.2 unbuilt", "v1.5.0 waiting"]);
+    assert_eq!(follow_hint(&project, &image, ""), ["v1.4.2 waiting", "v1.5.0 waiting"]);
 
     // A branch moves, so it states no commit.
     follow_hint(&project, &image, "--ref main");
@@ -72,13 +73,14 @@ fn a_short_commit_names_a_candidate() {
     for (digits, code) in [(7, 0), (6, 2)] {
         let tag = format!("git-{commit:.digits$}");
         project.env.move_tag_by_hand(&tag, "latest");
-        run_without_policy(&project, &format_first_try(&project.env.reference(&tag), "")).exits(code);
+        run_without_policy_file(&project, &format_first_try(&project.env.reference(&tag), "")).exits(code);
     }
 }
 
 #[test]
 fn only_a_vote_that_git_does_not_confirm_is_a_contradiction() {
-    let (project, _) = start_with_release();
+    let (project, commit) = start_with_release();
+    project.vote(&commit, "refs/tags/v1.4.2", IMAGE, &[]);
     let image = project.env.reference("1.4.2");
     let rebuild = |options: &[&str]| project.rebuild(&[&[&image, "--dry-run"], options].concat());
     assert_eq!(list_build_statuses(&rebuild(&[]).exits(0)), ["v1.4.2 unbuilt"]);

@@ -1,7 +1,4 @@
-//! `rebuild --platform all`, and the warning of a builder that checks no source.
-
-use std::io::{BufRead as _, BufReader};
-use std::process::Stdio;
+//! `rebuild --platform all`, which is the default.
 
 use quorate_support::upstream::UpstreamProject;
 use quorate_support::{ProgramOutput, SOURCE, build_image};
@@ -10,8 +7,6 @@ use super::fake_nix::{IMAGE, new_project, publish_and_vote};
 
 const ARM_IMAGE: &str = "origin/aarch64-linux.tar";
 const ALL: [&str; 2] = ["--platform", "all"];
-const SOURCE_WARNING: &str = "warning: this builder checks no source, so a stolen token that can push a git tag also gets this \
-    vote. Add `--signed-by FILE`, `--on-branch BRANCH`, or both";
 
 /// A candidate with the first vote for amd64, and for arm64, which is optional in the policy.
 fn publish_both_platforms(project: &UpstreamProject, tag: &str) {
@@ -103,52 +98,15 @@ fn the_building_half_takes_all_listed_builds() {
 }
 
 #[test]
-fn all_needs_a_policy() {
+fn all_is_the_default_and_must_select_a_platform() {
     let project = new_project();
-    let mut rebuild =
-        project.rebuild_command(&[&project.env.repository(), "--source", SOURCE, "--platform", "all"]);
-    ProgramOutput::from_command(rebuild.env_remove("QUORATE_POLICY"))
-        .exits(2)
-        .notes("error: `--platform all` needs a policy");
-}
+    publish_both_platforms(&project, "v1.0.0");
+    let rebuild =
+        || ProgramOutput::from_command(project.rebuild_command(&[]).env_remove("QUORATE_BUILD_PLATFORM"));
+    assert_eq!(list_rows(&rebuild().exits(0)), ["v1.0.0 linux/amd64 voted", "v1.0.0 linux/arm64 voted"]);
 
-fn count_source_warnings(stderr: &str) -> usize {
-    stderr.split_whitespace().collect::<Vec<_>>().join(" ").matches(SOURCE_WARNING).count()
-}
-
-#[test]
-fn a_builder_of_git_tags_warns_if_it_checks_no_source() {
-    let project = new_project();
-    let commit = publish_and_vote(&project, "v1.0.0");
-    let count = |options: &[&str]| count_source_warnings(&project.rebuild(options).exits(0).stderr);
-
-    assert_eq!(count(&["--quiet"]), 1);
-    assert!(project.is_approved(&commit));
-    assert_eq!(count(&["--ref", "refs/*"]), 1);
-    assert_eq!(count_source_warnings(&project.build_only(&["--state", "other"]).exits(0).stderr), 1);
-    for options in [&["--on-branch", "main"][..], &["--ref", "main"], &["--dry-run"]] {
-        assert_eq!(count(options), 0, "{options:?}");
-    }
-
-    project.env.edit_policy("targets", "refs = [\"main\"]\ntargets");
-    assert_eq!(count(&["--ref", "refs/*"]), 0);
-    project.env.edit_policy("[\"main\"]", "[\"main\", \"v*\"]");
-    assert_eq!(count(&["--ref", "refs/*"]), 1);
-}
-
-#[test]
-fn a_service_warns_once() {
-    let project = new_project();
-    let mut command = project.rebuild_command(&["--every", "1s"]);
-    let mut service = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-
-    // Each round prints one line of JSON.
-    let lines = BufReader::new(service.stdout.take().unwrap()).lines().map(Result::unwrap);
-    assert_eq!(lines.take(2).count(), 2);
-    service.kill().unwrap();
-
-    let stderr = service.wait_with_output().unwrap().stderr;
-    assert_eq!(count_source_warnings(&String::from_utf8(stderr).unwrap()), 1);
+    project.env.add_builder_fields("basement", "systems = [\"riscv64-linux\"]");
+    rebuild().exits(2).fails_with("vote for no platform");
 }
 
 #[test]

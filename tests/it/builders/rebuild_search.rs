@@ -123,7 +123,6 @@ fn a_candidate_beyond_the_age_limit_gets_a_note() {
 --- stdout
 nothing to build: no branch or recent tag has a candidate for this platform
 --- stderr
-warning: this builder checks no source, so a stolen token that can push a git tag also gets this vote. Add `--signed-by FILE`, `--on-branch BRANCH`, or both
 note: the age limit leaves out 1 git tag; `--since any` lifts it
 --- exit code 0
 

@@ -89,21 +89,6 @@ fn the_store_hooks_and_settings_that_a_flake_could_change_are_reset() {
 }
 
 #[test]
-fn an_old_nix_gets_one_warning() {
-    let project = new_project();
-    for (version, warnings) in [("2.19.7", 1), ("2.20.0", 0)] {
-        for release in 1..=2 {
-            publish_and_vote(&project, &format!("v{version}-{release}"));
-        }
-        let run = ProgramOutput::from_command(project.rebuild_command(&[]).env("NIX_FAKE_VERSION", version))
-            .exits(0);
-        let warning =
-            format!("warning: with Nix {version}, a flake can run programs outside the sandbox of Nix");
-        assert_eq!(run.stderr.matches(&warning).count(), warnings, "{}", run.stderr);
-    }
-}
-
-#[test]
 fn a_difference_outlasts_its_images_and_missing_space_is_notified_once() {
     let project = new_project();
     project.install_script("notify", "echo >>notifications");

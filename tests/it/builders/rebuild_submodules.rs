@@ -166,7 +166,7 @@ fn a_build_without_a_submodule_can_vote_but_never_dissents() {
     assert!(first_build_detail(&differing).contains("the image differs"), "{}", differing.stdout);
     project.env.bed.registry.clear_requests();
     assert_eq!(list_build_statuses(&sign().exits(3)), ["v1.0.0 failed"]);
-    assert!(project.env.bed.registry.writes().is_empty());
+    assert!(project.list_stored_manifests().is_empty());
 
     build("cp $SYSTEM.tar \"$PWD/$RESULT\"").exits(0).notes("warning: the submodule `theme`");
     sign().exits(0);

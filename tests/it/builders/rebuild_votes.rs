@@ -1,11 +1,9 @@
-//! `rebuild` after votes that are corrected, revoked or expired, and without a policy.
+//! `rebuild` after votes that are corrected, revoked or expired.
 
 use jiff::Timestamp;
-use quorate_support::upstream::{
-    UpstreamProject, first_build_detail, list_build_statuses, remove_root_warning,
-};
+use quorate_support::ProgramOutput;
+use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
 use quorate_support::waiting::poll_until;
-use quorate_support::{ProgramOutput, SOURCE};
 
 use super::fake_nix::{IMAGE, new_project, publish_and_vote, publish_candidate};
 
@@ -49,7 +47,6 @@ server1.example/acme/app
     or certificate identity as compromised.
 0 new votes, 0 earlier, 1 open
 --- stderr
-warning: this builder checks no source, so a stolen token that can push a git tag also gets this vote. Add `--signed-by FILE`, `--on-branch BRANCH`, or both
 warning: the policy has revoked this builder's key (key-compromised): use a new `--key`
 --- exit code 0
 
@@ -108,7 +105,7 @@ fn a_renewal_that_differs_is_notified_and_gets_no_dissent() {
             "differs in layer 1 of 1: message; no dissent is signed, because this builder has voted for the image before"
         );
     }
-    assert!(project.env.bed.registry.writes().is_empty());
+    assert!(project.list_stored_manifests().is_empty());
     assert_eq!(project.read("notifications"), "\n");
 
     project.env.edit_policy(&rule, "targets");
@@ -116,38 +113,11 @@ fn a_renewal_that_differs_is_notified_and_gets_no_dissent() {
 }
 
 #[test]
-fn a_run_warns_if_it_signs_without_the_policy() {
+fn a_run_needs_a_builder_and_a_form_of_the_policy_that_it_can_use() {
     let project = new_project();
     publish_and_vote(&project, "v1.0.0");
-    let options = [
-        &project.env.repository(),
-        "--source",
-        SOURCE,
-        "--target",
-        "app",
-        "--on-branch",
-        "main",
-        "-o",
-        "text",
-    ];
-    let mut rebuild = project.rebuild_command(&options);
-    rebuild.env_remove("QUORATE_POLICY").env("QUORATE_POLICY_REF", "origin/main");
-
-    remove_root_warning(ProgramOutput::from_command(&mut rebuild)).shows(snapbox::str![[r#"
---- stdout
-server1.example/acme/app
-✓ v1.0.0  linux/amd64  identical, voted; on the branch main
-1 new vote, 0 earlier, 0 open
---- stderr
-warning: `rebuild` ignores QUORATE_POLICY_REF, and only reads the file of `--policy`
-warning: without `--policy`, this run signs a narHash that it cannot compare with other votes. If it differs, a policy that lists this builder counts a dissent, unless it has `agree = "image"`. For a trial that signs nothing, run `quorate rebuild --check` in a checkout
-building v1.0.0 for linux/amd64
---- exit code 0
-
-"#]]);
-    assert_eq!(project.rebuild(&options).exits(0).stderr, "");
     project.rebuild(&["--builder", "newcomer"]).exits(2).fails_with("rebuild --check");
-    project.rebuild(&["--policy-ref", "origin/main"]).exits(2).notes("only reads a file");
+    project.rebuild(&["--policy-ref", "origin/main"]).exits(2).notes("use `--policy FILE`");
 }
 
 /// Requires this witness for the votes of the second builder.
@@ -177,7 +147,7 @@ fn a_vote_without_its_witness_is_reported_and_only_replaced_on_request() {
         first_build_detail(&project.rebuild(&["--retry", "--record-dissent"]).exits(1)),
         "differs in layer 1 of 1: message; no dissent is signed, because this builder has voted for the image before"
     );
-    assert!(project.env.bed.registry.writes().is_empty());
+    assert!(project.list_stored_manifests().is_empty());
 
     project.env.write("hook", "");
     require_witness(&project, &policy, &project.env.bed.log.add_witness("witness.example"));

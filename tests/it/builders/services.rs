@@ -92,3 +92,31 @@ fn an_error_about_one_release_ends_no_service() {
     service.repeats("error: ");
     service.stop();
 }
+
+#[test]
+fn a_start_repeats_a_failed_build_and_a_round_prints_each_change() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    project.env.write("hook", "exit 1");
+    for _ in 0..2 {
+        project.rebuild(&[]).exits(3);
+    }
+    project.env.write("hook", "");
+    project.env.write("state/quorate-nix/root/kept", "");
+
+    let mut service = RunningService::start(project.rebuild_command(&[]));
+    let mut read_rows_until = |end: &str| {
+        let lines = service.messages.by_ref().map(Result::unwrap).take_while(|line| !line.starts_with(end));
+        lines.filter(|line| line.starts_with(['✓', '·'])).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        read_rows_until("0 new votes, 1 earlier"),
+        ["✓ v1.0.0  linux/amd64  identical, voted; on the branch main"]
+    );
+    project.commit_and_tag("v1.1.0");
+    assert_eq!(read_rows_until("0 new votes, 1 earlier, 1 open").len(), 1);
+    assert_eq!(read_rows_until("0 new votes, 1 earlier, 1 open"), [""; 0]);
+
+    service.stop();
+    assert!(project.env.path("state/quorate-nix/root/kept").exists());
+}

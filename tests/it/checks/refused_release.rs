@@ -59,6 +59,8 @@ server1.example/acme/app
 version  commit   age  votes         state    tags
 1.4.2    5f1c2d9  -    1 (2 needed)  waiting  git-5f1c2d9
   1 vote is missing on each platform: garnix or basement
+  basement and garnix have not reported: they may be stopped, too old for the
+    policy, or not listed
 
 Next, after the missing votes:
 quorate promote server1.example/acme/app:git-5f1c2d9
@@ -332,6 +334,7 @@ garnix: key-compromised: The policy marks the builder's key or certificate
   identity as compromised.
 votes are needed for git ref refs/tags/v1.4.2, commit 5f1c2d9e8b7a
 
+basement and garnix have not reported: they may be stopped, too old for the policy, or not listed
 `latest` stays on 1.4.2, which is not approved
 --- stderr
 note: using the policy `quorate.toml`

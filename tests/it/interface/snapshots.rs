@@ -5,7 +5,6 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_support::upstream::remove_root_warning;
 use quorate_support::{ProgramOutput, TestEnv, build_image, hide_times};
 use snapbox::Data;
 
@@ -102,7 +101,7 @@ fn the_reports_of_a_release() {
 fn the_report_of_a_second_builder() {
     let project = new_project();
     publish_and_vote(&project, "v1.0.0");
-    let run = remove_root_warning(project.rebuild(&["--quiet", "-o", "text"]));
+    let run = project.rebuild(&["--quiet", "-o", "text"]);
     assert_snapshot("rebuild", &format_run(&project.env, "rebuild --quiet", &run));
 }
 

@@ -108,6 +108,7 @@ linux/arm64  1 (2 needed)  ✓ counted  · missing  · missing
 
 votes are needed for git ref refs/tags/v1.5.0, commit 5f1c2d9e8b7a
 
+basement and garnix have not reported: they may be stopped, too old for the policy, or not listed
 `latest` stays on 1.4.3
 --- stderr
 note: using the policy `quorate.toml`
@@ -135,6 +136,7 @@ garnix: key-compromised: The policy marks the builder's key or certificate
   identity as compromised.
 votes are needed for git ref refs/tags/v1.5.0, commit 5f1c2d9e8b7a
 
+basement has not reported: it may be stopped, too old for the policy, or not listed
 `latest` stays on 1.4.3, which is not approved
 --- stderr
 note: using the policy `quorate.toml`

@@ -55,6 +55,8 @@ linux/amd64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
 linux/amd64 garnix: tag-prerelease: it names refs/tags/v2.0.0-rc.1, but `latest`
   does not accept pre-releases
 votes are needed for git ref refs/heads/main, commit 4a44dc153642
+
+basement and garnix have not reported: they may be stopped, too old for the policy, or not listed
 --- stderr
 error: 1 vote is missing on linux/amd64: basement; rejected: garnix (tag-prerelease)
 
@@ -83,6 +85,8 @@ server1.example/acme/app
 version     commit   age  votes         state       tags
 2.0.0-rc.1  f5ca38f  -    1 (2 needed)  waiting     git-20
   1 vote is missing on linux/amd64: basement; rejected: github (version-missing)
+  basement and github have not reported: they may be stopped, too old for the
+    policy, or not listed
 -           f5ca38f  -    2 (2 needed)  refused     latest
   tag-prerelease: `latest` does not accept pre-releases, and the quorum needs a
     vote that states one

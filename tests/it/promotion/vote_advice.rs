@@ -43,6 +43,8 @@ platform     votes         github     garnix     basement
 linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
 
 votes are needed for git ref refs/heads/main, commit 4a44dc153642
+
+basement has not reported: it may be stopped, too old for the policy, or not listed
 --- stderr
 error: 1 vote is missing on linux/amd64, from another jurisdiction: basement
 

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_support::upstream::list_build_statuses;
-use quorate_support::{ProgramOutput, SOURCE, run_git};
+use quorate_support::{ProgramOutput, SOURCE, run_git, without_root};
 
 use super::answers::TIME_IN_FUTURE;
 use super::generate::write_image;
@@ -36,10 +36,10 @@ fn rebuild_command(workspace: &Workspace, options: &str) -> Command {
     }
     let mut command = workspace.command(&format!(
         "rebuild --policy {POLICY} --builder basement --source source.bundle --source-uri {SOURCE} \
-         --platform amd64 --since any --min-free 0 -o json {options}"
+         --on-branch any --platform amd64 --since any --min-free 0 -o json {options}"
     ));
     command.env("PATH", format!("{}:{}", bin.display(), std::env::var("PATH").unwrap()));
-    command
+    without_root(command)
 }
 
 /// Writes the git repository, the candidates, the state and the work list. `services` are the options for signing.

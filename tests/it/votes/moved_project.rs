@@ -150,14 +150,14 @@ fn the_advice_for_a_source_that_the_policy_lacks_works() {
 
 #[test]
 fn rebuild_joins_the_votes_for_a_former_source() {
-    for is_former_source_fetched in [false, true] {
+    for source in [NEW_SOURCE, SOURCE] {
         let project = new_project();
         let commit = publish_and_vote(&project, "v1.0.0");
         project.env.edit_policy(&format!("[{SOURCE:?}]"), &format!("[{SOURCE:?}, {NEW_SOURCE:?}]"));
         let new_address = NEW_SOURCE.trim_start_matches("git+");
         project.env.write(".gitconfig", format!("{}insteadOf = {new_address}\n", project.read(".gitconfig")));
 
-        let options = if is_former_source_fetched { &[][..] } else { &["--source", NEW_SOURCE] };
+        let options = &["--source", source];
         assert_eq!(list_build_statuses(&project.rebuild(options).exits(0)), ["v1.0.0 voted"]);
         assert!(project.is_approved(&commit));
         assert_eq!(list_build_statuses(&project.rebuild(options).exits(0)), ["v1.0.0 already"]);
@@ -179,17 +179,13 @@ fn a_former_source_gives_rebuild_no_work() {
     project.env.edit_policy(&format!("[{SOURCE:?}]"), &format!("[{SOURCE:?}, {NEW_SOURCE:?}]"));
     let foreign = ["v1.1.0", "v9.0.0"].map(|tag| publish_and_vote(&project, tag));
 
-    let run = project.rebuild(&[]).exits(2).notes("--source URL");
-    let statuses = ["v1.0.0 voted", "v1.1.0 invalid", "v1.1.0 invalid", "v9.0.0 invalid"];
-    assert_eq!(list_build_statuses(&run), statuses);
-    assert!(project.is_approved(&shared));
+    for options in [&[][..], &["--on-branch", "any"]] {
+        project.rebuild(options).exits(2).fails_with("--source URL");
+    }
 
     let run = project.rebuild(&["--source", NEW_SOURCE]).exits(0);
-    assert_eq!(list_build_statuses(&run), ["v1.0.0 already", "v1.1.0 voted"]);
-
-    // A source that cannot be fetched confirms nothing.
-    std::fs::remove_dir_all(current).unwrap();
-    project.rebuild(&[]).exits(3).notes("--source URL");
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 voted", "v1.1.0 voted"]);
+    assert!(project.is_approved(&shared));
     for commit in &foreign {
         project.env.quorate(&["verify", &project.candidate(commit), "--expect-commit", commit]).exits(1);
     }

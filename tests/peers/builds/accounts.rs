@@ -2,24 +2,29 @@
 //!
 //! The user exists only in a mount namespace, in which files of the test replace the account files in `/etc`.
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::UpstreamProject;
-use quorate_support::{ProgramOutput, clean_command, quorate_program, variables_of};
+use quorate_support::{LEAVE_ROOT, ProgramOutput, clean_command, quorate_program, variables_of};
 
 /// Prepares the namespace in the project's folder, which the user then owns. The programs of the test may be in a folder
-/// that only root can enter, so they are mounted in `tools`.
-const ENTER: &str = r#"owner=$1 ranges=$2 change=$3; shift 3
+/// that only root can enter, so they are mounted in `tools`. A newer Nix must keep its place in the home folder of root.
+const ENTER: &str = r#"owner=$1 ranges=$2 change=$3 closed=$4; shift 4
 mkdir -p etc tools
 { cat /etc/passwd; echo "home:x:4242:4242::$PWD:/bin/sh"; } >etc/passwd
 echo "$ranges" | tee etc/subuid >etc/subgid
 chown -hR --from=0 "$owner:$owner" .
 for file in passwd subuid subgid; do mount --bind "etc/$file" "/etc/$file"; done
 while [ "$1" != -- ]; do touch "tools/${1##*/}"; mount --bind "$1" "tools/${1##*/}"; shift; done; shift
-PATH=$PWD/bin:$PWD/tools:/usr/local/bin:/usr/bin:/bin
+nix=$(realpath "$(command -v nix)" 2>/dev/null) && files=${nix%/*/*} && case $files in "$closed"/*)
+    mkdir -p nix-files; mount --bind "$files" nix-files; mount -t tmpfs -o mode=755 home "$closed"
+    mkdir -p "$files"; mount --move nix-files "$files" ;;
+esac
+PATH=$PWD/bin:$PWD/tools:${nix:+${nix%/*}:}/usr/local/bin:/usr/bin:/bin
 eval "$change"
 exec setpriv --reuid "$owner" --regid "$owner" --clear-groups "$@""#;
 
@@ -84,9 +89,13 @@ impl TestAccount {
         let mut entered = clean_command("unshare");
         entered
             .args(["--mount", "sh", "-euc", ENTER, "sh", owner, ranges, change])
+            .arg(std::env::var_os("HOME").unwrap())
             .current_dir(project.env.folder());
         entered.arg(quorate_program()).args(programs).arg("--");
-        entered.arg(Path::new(command.get_program()).file_name().unwrap()).args(command.get_args());
+        // This account replaces the one that a project with a flake has chosen.
+        let line: Vec<&OsStr> = std::iter::once(command.get_program()).chain(command.get_args()).collect();
+        let line = line.strip_prefix(&LEAVE_ROOT.map(OsStr::new)).unwrap_or(&line);
+        entered.arg(Path::new(line[0]).file_name().unwrap()).args(&line[1..]);
         entered.envs(variables_of(command));
         ProgramOutput::from_command(&mut entered)
     }

@@ -5,7 +5,7 @@ use std::fs;
 use libtest_mimic::Trial;
 use quorate_support::git_server::PRIVATE_LOGIN;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{ProgramOutput, build_image, run_git};
+use quorate_support::{ProgramOutput, build_image, run_git, without_root};
 use serde_json::Value;
 
 use super::nix_machines::{CHECKOUT, NixMachines};
@@ -255,12 +255,12 @@ impl<'a> Release<'a> {
         machines.switch_machine();
         log_in_as_owner(machines);
         machines.run(CHECKOUT, self.find_printed_command("quorate rebuild --check")).exits(0);
-        let rebuild = self.find_printed_command("quorate rebuild --policy").replace(" --every 10m", "");
-        let source = format!(
-            "--source {} --source-uri git+https://github.com/acme/app",
-            machines.forge.url("acme/app")
-        );
-        machines.run(CHECKOUT, &format!("{rebuild} {source}")).exits(0);
+        let rebuild =
+            self.find_printed_command(&format!("quorate rebuild {image}")).replace(" --every 10m", "");
+        let source =
+            format!("{} --source-uri git+https://github.com/acme/app", machines.forge.url("acme/app"));
+        let rebuild = rebuild.replace("https://github.com/acme/app", &source);
+        ProgramOutput::from_command(&mut without_root(machines.shell(CHECKOUT, &rebuild))).exits(0);
         machines.run(CHECKOUT, &verify).exits(0);
     }
 }

@@ -176,7 +176,7 @@ fn check_branch() {
     project.env.bed.registry.clear_requests();
     let run = sign(&project, &[&on_branch[..], &["--notify-program", "bin/notify"]].concat());
     assert_eq!(list_build_statuses(&run.exits(1)), refused);
-    assert!(project.env.bed.registry.writes().is_empty());
+    assert!(project.list_stored_manifests().is_empty());
     assert!(project.read("notification").contains("source-off-branch"));
 
     project.git(&["branch", "release/x/y", "side"]);

@@ -13,7 +13,7 @@ use quorate_bed::image::minimal_elf;
 use quorate_support::flake_project::FlakeProject;
 use quorate_support::peers::services::SigstoreServices;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{ProgramOutput, run_git};
+use quorate_support::{ProgramOutput, run_git, without_root};
 use serde_json::Value;
 
 use super::nix_machines::{CHECKOUT, NixMachines};
@@ -28,6 +28,7 @@ quorate key public ../ci.key > ../github.pub
 quorate key generate ../basement.key
 quorate policy new ghcr.io/acme/app --platform amd64,arm64 --quorum 2 \
   --public-key ../github.pub,../basement.key.pub > quorate.toml
+sed -i '/^quorum/i targets = [\x22app-image\x22]' quorate.toml
 ";
 
 /// The commands of the jobs that `init` writes, without their actions.
@@ -99,7 +100,9 @@ fn follow_tutorial([registry, nix, nix2container, _, rekor, tsa, cosign]: [&Path
 
     let candidate = verify.replace(":latest", &format!(":git-{}", run.commit));
     machines.run(CHECKOUT, &candidate).exits(1);
-    printed.push(machines.run(CHECKOUT, second_builder).exits(0));
+    printed.push(
+        ProgramOutput::from_command(&mut without_root(machines.shell(CHECKOUT, second_builder))).exits(0),
+    );
     printed.push(ProgramOutput::wait_for(promote.0.take().unwrap()).exits(0));
 
     printed.push(machines.run(CHECKOUT, verify).exits(0));

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use super::actions::Checkout;
 use super::gitea::{Gitea, use_stand_ins};
 use super::gitlab::GitLab;
-use super::manual::{OTHER_BUILDERS_PAGE, read_code_span, read_printed_block, replace_printed};
+use super::manual::{OTHER_BUILDERS_PAGE, read_printed_block, replace_printed};
 
 /// The build of the project. It fails if it gets a secret.
 const BUILD_SCRIPT: &str = "if env | grep -E '^(LOGIN|VOTES_LOGIN|BUILDER_KEY|SIGSTORE_ID_TOKEN|GITEA_TOKEN)='; then exit 1; fi\n\
@@ -30,7 +30,6 @@ type Conclusions = [&'static str; 3];
 const IDLE: Conclusions = ["success", "skipped", "skipped"];
 const VOTED: Conclusions = ["success", "success", "success"];
 const REFUSED: Conclusions = ["success", "success", "failure"];
-const NOT_PLANNED: Conclusions = ["failure", "skipped", "failure"];
 
 /// Each package copies an image of the commit, so this machine can build both.
 pub(super) fn format_flake(folder: &str) -> String {
@@ -219,7 +218,7 @@ impl<'a> SecondBuilder<'a> {
 
         checkout.git(&["rm", "-qr", ".github", ".forgejo", "builds"]);
         for file in ["quorate.toml", "root.json", "github.key.pub", "garnix.key.pub", "office.key.pub"] {
-            checkout.env.write(&format!("repository/{file}"), project.read(file));
+            env.write(&format!("origin/{file}"), project.read(file));
         }
         checkout.env.write("repository/allowed_signers", project.read("maintainer.pub"));
         symlink(quorate_program(), checkout.path("repository/quorate")).unwrap();
@@ -284,18 +283,21 @@ impl<'a> SecondBuilder<'a> {
             "QUORATE_TRUSTED_ROOT: trusted_root.json",
             "QUORATE_SIGNING_CONFIG: signing_config.json",
             &format!("QUORATE_REBUILD_SOURCE: {}", self.project.env.path("origin").display()),
+            &format!("IMAGE: {}", self.project.env.repository()),
             &format!("QUORATE_SOURCE_URI: {SOURCE}"),
             "QUORATE_SINCE: any",
             "QUORATE_MIN_FREE: '0'",
-            "QUORATE_POLICY",
         ];
-        let of_nix = self.nix_variables.iter().map(|(name, value)| format!("{name}: {value}"));
+        let target = self.is_flake.then(|| "QUORATE_TARGET: app".to_owned());
+        let of_nix = self.nix_variables.iter().map(|(name, value)| format!("{name}: {value}")).chain(target);
         let variables: Vec<String> = of_nix.chain(variables.map(str::to_owned)).collect();
         let jobs = example.replace(example_host, self.votes.trim_end_matches("/home/votes"));
 
+        let of_project = &jobs[jobs.find("IMAGE: ").unwrap()..jobs.find("\n  QUORATE_BUILDER").unwrap()];
+
         let file = self.checkout.path("repository").join(path);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
-        fs::write(&file, jobs.replace("QUORATE_POLICY", &variables.join("\n  "))).unwrap();
+        fs::write(&file, replace_printed(&jobs, of_project, &variables.join("\n  "))).unwrap();
         file
     }
 
@@ -402,13 +404,8 @@ fn vote_for_cross_flake(act: &Path, nix: &Path) {
 
         let second_image =
             "[[image]]\nrepository = \"r.example/acme/web\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
-        checkout.env.write("repository/quorate.toml", project.read("quorate.toml") + second_image);
-        Round::run_with_act(checkout, file).ends(NOT_PLANNED).logs("describe one image");
-
-        let command = read_code_span(OTHER_BUILDERS_PAGE, "./quorate rebuild ");
-        let command = replace_printed(&command, "ghcr.io/acme/api", &project.env.repository());
-        fs::write(file, replace_printed(&fs::read_to_string(file).unwrap(), "./quorate rebuild", &command))
-            .unwrap();
+        project.env.write("origin/quorate.toml", project.read("quorate.toml") + second_image);
+        project.git(&["commit", "--quiet", "--all", "--message", "Add an image"]);
         Round::run_with_act(checkout, file).ends(VOTED);
         builder.verify(&commit).exits(0);
     });
@@ -416,7 +413,7 @@ fn vote_for_cross_flake(act: &Path, nix: &Path) {
 
 /// The project has an unsigned release from before its first signed git tag, and its build needs a login.
 fn vote_for_older_project(act: &Path) {
-    const BUILD_STEP: &str = "      - run: ./quorate rebuild --build-only";
+    const BUILD_STEP: &str = "      - run: ./quorate rebuild \"$IMAGE\" --build-only";
     const PULL_CONFIG: &str = r#"{"auths":{"base.example":{"auth":"cmVhZGVyOnNlY3JldA=="}}}"#;
 
     with_builder_on_github(act, None, &read_example("github", None), |builder, file| {

@@ -19,7 +19,7 @@ pub(super) struct FirstMonth<'a, 'b> {
     pub(super) wait: &'static str,
     /// The commands that create the git tag `v1.4.2`.
     pub(super) create_git_tag: String,
-    /// The folder of the second builder, with its copy of the policy, and its script `run`.
+    /// The folder of the second builder, with its script `run`.
     pub(super) builder_folder: &'static str,
     /// The command that starts that script, with `--every 10m`.
     pub(super) rebuild: String,
@@ -46,9 +46,10 @@ impl FirstMonth<'_, '_> {
         }
         let branches = read_code_span(BRANCHES_PAGE, "--on-branch '");
         let script = format!("repository/{}/run", self.builder_folder);
-        checkout
-            .env
-            .write(&script, replace_printed(&self.project.read(&script), "--on-branch main", &branches));
+        checkout.env.write(
+            &script,
+            replace_printed(&self.project.read(&script), "--signed-by", &format!("{branches} --signed-by")),
+        );
 
         self.release_with_second_vote("1.3.1", "", 0);
         self.verify("1.3.1", 0, "version 1.3.1");
@@ -63,7 +64,7 @@ impl FirstMonth<'_, '_> {
         self.project.run_workflow_for("refs/tags/9.9.9").exits(1);
 
         let rebuild = replace_printed(&self.rebuild, "--every 10m", "--output json");
-        let round = self.project.run_script(&format!("cd {}\n{rebuild}", self.builder_folder)).exits(0);
+        let round = self.project.run_as_builder(&format!("cd {}\n{rebuild}", self.builder_folder)).exits(0);
         assert!(!round.stdout.contains("9.9.9"), "{}", round.stdout);
 
         self.verify("git-9.9.9", 1, "ref-not-allowed");
@@ -79,18 +80,14 @@ impl FirstMonth<'_, '_> {
         );
         self.release_with_second_vote("1.7.0", &withdraw, 1).logs("CVE-2026-1234");
 
-        // The release has both votes, so the policy from before the wait approves it.
-        let of_builder = format!(
-            "quorate verify ghcr.io/acme/app:git-v1.7.0 --policy {}/quorate.toml",
-            self.builder_folder
-        );
-        assert_contains(&self.project.run_script(&of_builder).exits(0).stdout, "version 1.7.0");
+        // The builder has read the withdrawal too.
+        assert_contains(&self.project.read("log-of-the-wait"), "withdrawn: CVE-2026-1234");
         self.verify("git-v1.7.0", 1, "CVE-2026-1234");
         self.assert_latest_is_newest();
         self.project.run_script("quorate resolve ghcr.io/acme/app:1.7.0").exits(2).notes("there is no image");
     }
 
-    /// Once CI has voted, and so has read the policy, the maintainer runs `during_wait`. Then the second builder votes.
+    /// Once CI has voted, and so has read the policy, the maintainer runs `during_wait`. Then the second builder has its round.
     /// The workflow must exit with `code`.
     fn release_with_second_vote(&mut self, version: &str, during_wait: &str, code: i32) -> WorkflowResult {
         let git_tag = format!("v{version}");
@@ -99,14 +96,15 @@ impl FirstMonth<'_, '_> {
         let folder = self.builder_folder;
         let rebuild = replace_printed(&self.rebuild, "--every 10m", &format!("--ref refs/tags/{git_tag}"));
         let script = format!(
-            "count_votes() {{ quorate verify ghcr.io/acme/app:git-{git_tag} --policy {folder}/quorate.toml 2>&1 | grep -c ' 1 (2 needed)'; }}
+            "count_votes() {{ quorate verify ghcr.io/acme/app:git-{git_tag} --policy-ref main 2>&1 | grep -c ' 1 (2 needed)'; }}
             until [ \"$(count_votes)\" = 2 ]; do sleep 1; done
             {during_wait}
             cd {folder}
             exec {rebuild}"
         );
         let log = self.project.checkout.path("log-of-the-wait");
-        let (builder, ()) = ServerProcess::start(&mut self.project.shell(&script), &log, |_| Some(()));
+        let (builder, ()) =
+            ServerProcess::start(&mut self.project.builder_shell(&script), &log, |_| Some(()));
 
         let run = self.project.run_workflow_for(&format!("refs/tags/{git_tag}"));
         assert_eq!(run.code, code, "{}{}", run.log, self.project.read("log-of-the-wait"));

@@ -309,7 +309,7 @@ fn set_build_inputs(workflow: &str, inputs: &str) -> String {
 fn add_second_builder(project: &mut MergeProject<'_>, workflow: &str) {
     let add_builder = read_printed_block(BUILDER_PAGE, "quorate policy add-builder");
     let script = format!(
-        "mkdir ../second\ncp quorate.toml ../second\ncd ../second\n{add_builder}cp quorate.toml ../repository"
+        "mkdir ../second\ncp quorate.toml ../second\ncd ../second\n{add_builder}mv quorate.toml ../repository"
     );
     project.run_script(&script).exits(0);
     project.commit(workflow, "unreleased");
@@ -318,18 +318,14 @@ fn add_second_builder(project: &mut MergeProject<'_>, workflow: &str) {
 /// Creates the builder's repository, as in "Rebuild in a CI job", for a project that does not sign its git tags.
 fn set_up_builder_job(project: &MergeProject<'_>, gitea: &Gitea) {
     let checkout = &project.checkout;
-    let of_this_machine = [
-        ("QUORATE_REBUILD_SOURCE", checkout.path("repository").display().to_string()),
-        ("QUORATE_SOURCE_URI", SOURCE.to_owned()),
-        ("QUORATE_MIN_FREE", "0".to_owned()),
-    ];
+    let of_this_machine = [("QUORATE_SOURCE_URI", SOURCE.to_owned()), ("QUORATE_MIN_FREE", "0".to_owned())];
     let variables = checkout.environment.iter().chain(&of_this_machine);
-    let mut settings: Vec<String> =
-        variables.map(|(name, value)| format!("{name}: {}", json!(value))).collect();
-    settings.push("QUORATE_ON_BRANCH: main".to_owned());
+    let settings: Vec<String> = variables.map(|(name, value)| format!("{name}: {}", json!(value))).collect();
 
     let jobs =
         include_str!("../../../examples/rebuilder/gitea-flake.yml").replace("git.example", gitea.host());
+    let forge = checkout.path("app.git").display().to_string();
+    let jobs = replace_printed(&project.fill_in_registry(&jobs), "https://github.com/acme/app", &forge);
     let jobs = replace_printed(&jobs, "QUORATE_SIGNED_BY: allowed_signers", &settings.join("\n  "));
     // The test starts each run itself, and a scheduled run would compete with it.
     let jobs = replace_printed(&jobs, "7 * * * *", "7 0 29 2 *");
@@ -339,7 +335,6 @@ fn set_up_builder_job(project: &MergeProject<'_>, gitea: &Gitea) {
     fs::create_dir_all(file.parent().unwrap()).unwrap();
     fs::write(&file, jobs).unwrap();
     use_stand_ins(&file);
-    fs::write(folder.join("quorate.toml"), project.read("second/quorate.toml")).unwrap();
     for name in ["quorate", "quorate-arm64"] {
         symlink(quorate_program(), folder.join(name)).unwrap();
     }
@@ -356,10 +351,9 @@ fn run_builder_job(project: &MergeProject<'_>, gitea: &Gitea) {
     run_round_on_gitea(gitea);
 }
 
-/// Runs the script of a server for one round, with the project's current policy. Returns its report.
+/// Runs the script of a server for one round. Returns its report.
 fn run_one_round(project: &MergeProject<'_>, server: &str) -> String {
-    project.run_script("cp quorate.toml ../second").exits(0);
-    project.run_script(&replace_printed(server, " --every 10m", "")).exits(0).stdout
+    project.run_as_builder(&replace_printed(server, " --every 10m", "")).exits(0).stdout
 }
 
 fn verify(project: &MergeProject<'_>, tag: &str) -> ProgramOutput {

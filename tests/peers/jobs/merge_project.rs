@@ -7,7 +7,7 @@ use std::process::Command;
 
 use quorate_bed::{RegistryOptions, client};
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
-use quorate_support::{ProgramOutput, clean_command};
+use quorate_support::{ProgramOutput, clean_command, without_root};
 use serde_json::json;
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
@@ -64,8 +64,11 @@ impl<'a> MergeProject<'a> {
         let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Open);
         let commit_time = jiff::Timestamp::now().as_second() - 24 * SECONDS_PER_HOUR;
         let project = Self { checkout, description: "An app", registry, commit_time };
-        let forge =
-            r#"mkdir -p "$HOME" && git config --global "url.$PWD.insteadOf" https://github.com/acme/app"#;
+        // The forge has each commit of the maintainer at once. Its default branch is `main`, wherever the maintainer is.
+        let forge = r#"mkdir -p "$HOME"
+            git init --quiet --bare --initial-branch=main ../app.git
+            for name in objects refs packed-refs; do rm -rf "../app.git/$name"; ln -s "$PWD/.git/$name" ../app.git; done
+            git config --global "url.$(realpath ../app.git).insteadOf" https://github.com/acme/app"#;
         project.run_script(forge).exits(0);
         project
     }
@@ -170,14 +173,12 @@ impl<'a> MergeProject<'a> {
         checkout.run_for(&event, checkout.path(WORKFLOW).to_str().unwrap())
     }
 
-    /// Runs the deploy command of a page in a clone. The default branch of its remote is `main`, wherever the maintainer is.
+    /// Runs the deploy command of a page in a clone.
     pub(super) fn verify_in_clone(&self, page: &str, tag: &str) -> ProgramOutput {
         let verify = replace_printed(&read_printed_block(page, "quorate verify"), "latest", tag);
         self.run_script(&format!(
-            "rm -rf ../forge.git ../deploy
-            git clone --quiet --bare . ../forge.git
-            git -C ../forge.git symbolic-ref HEAD refs/heads/main
-            git clone --quiet ../forge.git ../deploy
+            "rm -rf ../deploy
+            git clone --quiet --no-local ../app.git ../deploy
             cd ../deploy
             {verify}"
         ))
@@ -195,6 +196,16 @@ impl<'a> MergeProject<'a> {
         shell.env("HOME", self.checkout.path("home")).env("PATH", self.checkout.search_path());
         shell.envs(self.checkout.environment.iter().cloned());
         shell
+    }
+
+    /// Runs commands in the account of the second builder.
+    pub(super) fn builder_shell(&self, script: &str) -> Command {
+        let has_flake = self.checkout.path("repository/flake.nix").exists();
+        if has_flake { without_root(self.shell(script)) } else { self.shell(script) }
+    }
+
+    pub(super) fn run_as_builder(&self, script: &str) -> ProgramOutput {
+        ProgramOutput::from_command(&mut self.builder_shell(script))
     }
 
     /// Saves a printed script of the second builder as `run` in a folder next to the checkout, with `since` as its time.

@@ -47,10 +47,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 fn release_with_copy_to(project: &mut MergeProject<'_>, workflow: &str) {
     project.run_script(&read_block("rebuild --check")).exits(0);
     let rebuild = format!("cd ../app\nexec {}", replace_printed(&read_block("--every"), "10m", "5s"));
-    let (server, ()) =
-        ServerProcess::start(&mut project.shell(&rebuild), &project.checkout.path("app/log"), |log| {
-            log.contains("nothing to build").then_some(())
-        });
+    let (server, ()) = ServerProcess::start(
+        &mut project.builder_shell(&rebuild),
+        &project.checkout.path("app/log"),
+        |log| log.contains("0 new votes").then_some(()),
+    );
 
     let run = release(project, &replace_printed(workflow, "--wait 1h", "--wait 5m"), "v1.4.2");
     drop(server);
@@ -84,7 +85,7 @@ fn release_with_push(project: &mut MergeProject<'_>, workflow: &str) {
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.1"));
     let of_readme = read_printed_block("../README.md", "quorate rebuild");
     let of_readme = replace_printed(&of_readme, "--every 10m", "--ref refs/tags/v1.4.2 --output json");
-    let round = project.run_script(&format!("cd ../app\n{of_readme}")).exits(0);
+    let round = project.run_as_builder(&format!("cd ../app\n{of_readme}")).exits(0);
     assert_eq!(list_build_statuses(&round), ["v1.4.2 voted"; 2]);
 
     project.run_workflow_for("refs/tags/v1.4.2").exits(0);
@@ -102,7 +103,7 @@ fn refuse_other_releases(project: &mut MergeProject<'_>, workflow: &str) {
     assert_no_second_vote(project, "v1.4.3", "differs", "layer 1 of 1");
 
     // The job takes the quorum from the default branch.
-    project.checkout.git(&["switch", "--quiet", "--create", "unreviewed"]);
+    project.checkout.git(&["switch", "--quiet", "--detach"]);
     project.edit_policy("quorum = 2", "quorum = 1");
     release(project, &workflow, "v1.4.4").exits(1).logs("1 (2 needed)");
     assert_no_second_vote(project, "v1.4.4", "source-off-branch", "main");
@@ -153,15 +154,17 @@ fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
     project.run_script(&read_block("generate ../github.key")).exits(0);
     project.checkout.secrets = vec![("BUILDER_KEY", project.read("github.key"))];
     fs::remove_file(project.checkout.path("github.key")).unwrap();
-    project.run_script(&format!("cd ..\n{}", read_block("generate ../basement.key"))).exits(0);
+    project
+        .run_script(&format!("mkdir ../app; cd ../app\n{}", read_block("generate ../basement.key")))
+        .exits(0);
 
     let settings = project.run_script(&read_block("--only policy")).exits(0).stderr;
     assert_output_is_shown(&project.fill_in_registry(&read_block("settings of the policy")), &settings);
-    project.run_script("cp quorate.toml ../app").exits(0);
+    project.commit(&read_block("jobs:"), "unreleased");
     project.create_signing_key("app");
-    project.write_builder_script("app", &read_block("exec quorate rebuild"), &project.read_time(PAGE));
+    project.checkout.env.write("app/run", project.fill_in_registry(&read_block("exec quorate rebuild")));
     let first_round = format!("cd ../app\n{}", replace_printed(&read_block("--every"), " --every 10m", ""));
-    project.run_script(&first_round).exits(0).notes("`--since` leaves out 1 git tag");
+    assert_contains(&project.run_as_builder(&first_round).exits(0).stdout, "0 new votes");
 
     project.run_script(&read_block("policy check --strict")).exits(0);
     read_block("jobs:")
@@ -180,7 +183,7 @@ fn without_wait(workflow: &str) -> String {
 
 fn rebuild_once(project: &MergeProject<'_>, git_tag: &str) -> ProgramOutput {
     let options = format!("--ref refs/tags/{git_tag} --output json");
-    project.run_script(&format!(
+    project.run_as_builder(&format!(
         "cd ../app\n{}",
         replace_printed(&read_block("--every"), "--every 10m", &options)
     ))
@@ -211,6 +214,9 @@ fn assert_no_second_vote(project: &MergeProject<'_>, git_tag: &str, status: &str
     let round = rebuild_once(project, git_tag);
     assert_eq!(list_build_statuses(&round), vec![format!("{git_tag} {status}"); 2], "{}", round.stdout);
     assert_contains(&first_build_detail(&round), cause);
+    let in_job =
+        project.run_script(&format!("quorate promote ghcr.io/acme/app:git-{git_tag} --policy-ref main"));
+    assert_contains(&in_job.exits(1).stdout, &format!("basement reports `{status}`"));
     assert_contains(&verify(project, &format!("git-{git_tag}")).exits(1).stdout, "1 (2 needed)");
 }
 

@@ -31,7 +31,6 @@ let
   module = import ../../../nix/rebuilder-module.nix { quorate.packages.x86_64-linux.default = "/store/quorate"; } {
     inherit lib;
     config = {
-      nix.package = "nix";
       services.quorate-rebuilder = builtins.mapAttrs fill module.options.services.quorate-rebuilder;
     };
     pkgs = {
@@ -40,6 +39,7 @@ let
       bubblewrap = "bubblewrap";
       git = "git";
       gnupg = "gnupg";
+      nix = "nix";
       openssh = "openssh";
       util-linux = "util-linux";
     };

@@ -116,23 +116,40 @@ start_project() {
     git -C /srv/app config user.email dev@acme.example
     ssh-keygen -q -t ed25519 -N '' -f /srv/maintainer
     cp /srv/maintainer.pub $FILES/allowed_signers
+    push_policy
 }
+
+# Puts the policy and its keys on the default branch.
+push_policy() (
+    cd /srv/app || exit
+    cp $FILES/quorate.toml $FILES/*.pub .
+    git add .
+    git commit --quiet --message 'Change the policy'
+    git push --quiet /srv/git/acme/app main
+    git -C /srv/git/acme/app update-server-info
+)
 
 # Runs `quorate` as the project's CI does.
 run_in_ci() {
     QUORATE_POLICY=$FILES/quorate.toml /srv/quorate "$@"
 }
 
+# sign_git_tag VERSION
+sign_git_tag() {
+    git -C /srv/app -c gpg.format=ssh tag --force --local-user=/srv/maintainer --message "$1" "v$1"
+}
+
 # Commits a new image, pushes it as the candidate, and adds the first vote:
-# [IMAGE=…] push_candidate VERSION [STEP-OF-THE-BUILD]
+# [IMAGE=…] [PLATFORMS=…] [CI_KEY=…] [IS_UNSIGNED=true] push_candidate VERSION [STEP-OF-THE-BUILD]
 push_candidate() (
     cd /srv/app || exit
-    local candidate=${IMAGE-$BUILD}:git-v$1 system
+    local candidate=${IMAGE-$BUILD}:git-v$1 system results=()
     # In the sandbox, `chown` only works with subordinate IDs.
     printf '%s\n' 'set -e' "${2-}" 'touch /tmp/file' 'chown 1000 /tmp/file' "cp -r \$SYSTEM \"\$RESULT\"" >build-image
     echo "$1" >version
-    for system in x86_64-linux:amd64 aarch64-linux:arm64; do
-        rm -rf "${system%:*}"
+    rm -rf ./*-linux
+    for system in ${PLATFORMS-x86_64-linux:amd64 aarch64-linux:arm64}; do
+        results+=(--result "${system%:*}")
         umoci init --layout "${system%:*}"
         umoci new --image "${system%:*}:app"
         umoci config --image "${system%:*}:app" --architecture "${system#*:}"
@@ -140,11 +157,11 @@ push_candidate() (
     done
     git add .
     git commit --quiet --message "$1"
-    git -c gpg.format=ssh tag --local-user=/srv/maintainer --message "$1" "v$1"
+    if [[ -v IS_UNSIGNED ]]; then git tag "v$1"; else sign_git_tag "$1"; fi
     git push --quiet /srv/git/acme/app main "v$1"
     git -C /srv/git/acme/app update-server-info
 
     for system in *-linux; do run_in_ci push "$system" "$candidate" --suffix arch; done
     run_in_ci assemble "$candidate"
-    run_in_ci attest "$candidate" --result x86_64-linux --result aarch64-linux --key $FILES/ci.key --source-uri "git+$SOURCE" --ref "refs/tags/v$1"
+    run_in_ci attest "$candidate" "${results[@]}" --key "$FILES/${CI_KEY-ci}.key" --source-uri "git+$SOURCE" --ref "refs/tags/v$1"
 )

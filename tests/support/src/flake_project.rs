@@ -9,7 +9,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::Command;
 
-use crate::upstream::{ROOT_WARNING, SOURCE_WARNING, UpstreamProject};
+use crate::upstream::UpstreamProject;
 use crate::{AMD64, ARM64, ProgramOutput, clean_command};
 
 /// The architecture and the Nix system of this machine.
@@ -27,7 +27,7 @@ impl FlakeProject {
     /// The policy requires two votes for the platform of this machine.
     #[expect(clippy::new_without_default, reason = "it starts servers")]
     pub fn new() -> Self {
-        let upstream = UpstreamProject::new();
+        let upstream = UpstreamProject { builds_flakes: true, ..UpstreamProject::new() };
         upstream.env.edit_policy("amd64\"]\noptional = [\"linux/arm64", OWN_PLATFORM.0);
         fs::create_dir(upstream.env.path("machine")).unwrap();
 
@@ -113,13 +113,8 @@ impl FlakeProject {
         steps.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
-    /// The warnings of a run, except for those that each run with an old Nix, or as root, has.
     pub fn list_warnings(run: &ProgramOutput) -> Vec<&str> {
-        let warnings = run.stderr.lines().filter(|line| line.contains("warning"));
-        warnings
-            .filter(|line| !line.contains("outside the sandbox of Nix") && *line != ROOT_WARNING)
-            .filter(|line| !line.starts_with(SOURCE_WARNING))
-            .collect()
+        run.stderr.lines().filter(|line| line.contains("warning")).collect()
     }
 
     pub fn rebuild_command(&self, more: &[&str]) -> Command {

@@ -22,7 +22,8 @@ pub mod webhook_replica;
 
 pub use quorate_bed::waiting;
 pub use run::{
-    ProgramOutput, clean_command, install_program, print_notice, quorate_program, run_git, variables_of,
+    LEAVE_ROOT, ProgramOutput, clean_command, install_program, is_root, print_notice, quorate_program,
+    run_git, variables_of, without_root,
 };
 pub use snapshot::hide_times;
 pub use test_env::*;

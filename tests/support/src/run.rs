@@ -1,6 +1,7 @@
 //! Runs `quorate` and git, and checks their results.
 
 use std::ffi::OsStr;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::LazyLock;
@@ -60,6 +61,29 @@ pub fn variables_of(command: &Command) -> impl Iterator<Item = (&OsStr, &OsStr)>
     command.get_envs().filter_map(|(name, value)| Some((name, value?)))
 }
 
+/// The start of a command line that leaves the account of root, which builds no flake for a vote. In its user namespace, the
+/// files of the test belong to the other account.
+pub const LEAVE_ROOT: [&str; 4] = ["unshare", "--user", "--map-user=65534", "--map-group=65534"];
+
+pub fn is_root() -> bool {
+    tempfile::tempfile().unwrap().metadata().unwrap().uid() == 0
+}
+
+/// The command for an ordinary account. It must come from [`clean_command`].
+pub fn without_root(command: Command) -> Command {
+    if !is_root() {
+        return command;
+    }
+
+    let mut wrapped = Command::new(LEAVE_ROOT[0]);
+    wrapped.args(&LEAVE_ROOT[1..]).arg(command.get_program()).args(command.get_args());
+    wrapped.env_clear().envs(variables_of(&command));
+    if let Some(folder) = command.get_current_dir() {
+        wrapped.current_dir(folder);
+    }
+    wrapped
+}
+
 /// The result of a program run.
 pub struct ProgramOutput {
     pub code: i32,
@@ -108,13 +132,7 @@ impl ProgramOutput {
     /// Asserts that stderr begins with `error:` and contains `text`.
     #[track_caller]
     pub fn fails_with(self, text: &str) -> Self {
-        // Most builders of the tests check no source.
-        let first_line = self.stderr.lines().find(|line| !line.starts_with(crate::upstream::SOURCE_WARNING));
-        assert!(
-            first_line.is_some_and(|line| line.starts_with("error: ")),
-            "no `error:` first: {}",
-            self.stderr
-        );
+        assert!(self.stderr.starts_with("error: "), "no `error:` first: {}", self.stderr);
         assert!(self.stderr.contains(text), "{text:?} is not in: {}", self.stderr);
         self
     }

@@ -5,10 +5,12 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use crate::{AMD64, ProgramOutput, SOURCE, TestEnv, run_git};
+use crate::{AMD64, ProgramOutput, SOURCE, TestEnv, run_git, without_root};
 
 pub struct UpstreamProject {
     pub env: TestEnv,
+    /// Whether the rebuilder needs an account other than root.
+    pub builds_flakes: bool,
 }
 
 impl UpstreamProject {
@@ -20,7 +22,7 @@ impl UpstreamProject {
         let (origin, address) = (env.path("origin"), SOURCE.trim_start_matches("git+"));
         env.write(".gitconfig", format!("[url \"{}\"]\ninsteadOf = {address}\n", origin.display()));
         fs::create_dir(env.path("bin")).unwrap();
-        let upstream = Self { env };
+        let upstream = Self { env, builds_flakes: false };
         let rule = format!("]\noptional = [\"linux/arm64\"]\nsources = [\"{SOURCE}\"]\ntargets = [\"app\"]");
         upstream.env.edit_policy(", \"linux/arm64\"]", &rule);
         upstream
@@ -102,7 +104,7 @@ impl UpstreamProject {
             ("QUORATE_SINCE", "any"),
             ("QUORATE_BUILD_PLATFORM", AMD64.1),
         ]);
-        command
+        if self.builds_flakes { without_root(command) } else { command }
     }
 
     pub fn rebuild_command_without_key(&self, more: &[&str]) -> Command {
@@ -143,6 +145,23 @@ impl UpstreamProject {
         ProgramOutput::from_command(&mut self.rebuild_command(more))
     }
 
+    /// The paths of the manifests that the registry was asked to store, apart from the reports of a builder.
+    pub fn list_stored_manifests(&self) -> Vec<String> {
+        let paths = self.env.bed.registry.writes().into_iter().map(|request| request.path);
+        paths.filter(|path| path.contains("/manifests/") && !path.ends_with(".report")).collect()
+    }
+
+    /// Commits a policy and the public keys. The verifier keeps its own copy, `quorate.toml` in the folder of the test.
+    pub fn push_policy(&self, policy: &str) {
+        self.env.write("origin/quorate.toml", policy);
+        let names = fs::read_dir(self.env.folder()).unwrap().map(|entry| entry.unwrap().file_name());
+        for name in names.filter(|name| Path::new(name).extension() == Some("pub".as_ref())) {
+            fs::copy(self.env.folder().join(&name), self.env.path("origin").join(&name)).unwrap();
+        }
+        self.git(&["add", "--all"]);
+        self.git(&["commit", "--quiet", "--allow-empty", "--message", "Change the policy"]);
+    }
+
     pub fn is_approved(&self, commit: &str) -> bool {
         let run = self.env.quorate(&["verify", &self.candidate(commit)]);
         assert!(run.code < 2, "{}", run.stderr);
@@ -165,15 +184,4 @@ pub fn list_build_statuses(run: &ProgramOutput) -> Vec<String> {
 /// The detail of the first row of a report.
 pub fn first_build_detail(run: &ProgramOutput) -> String {
     run.json()["builds"][0]["detail"].as_str().unwrap().to_owned()
-}
-
-/// The warning before the first build of a flake, if root runs the tests.
-pub const ROOT_WARNING: &str = "warning: Nix runs as root, so a flake may take over this machine. Run `rebuild` in an account of its own";
-
-/// The start of the warning of a builder without `--signed-by` and `--on-branch`.
-pub const SOURCE_WARNING: &str = "warning: this builder checks no source";
-
-/// The output that each account gets.
-pub fn remove_root_warning(run: ProgramOutput) -> ProgramOutput {
-    ProgramOutput { stderr: run.stderr.replace(&format!("{ROOT_WARNING}\n"), ""), ..run }
 }

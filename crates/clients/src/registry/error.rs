@@ -555,7 +555,7 @@ impl RegistryError {
             }
             // GHCR names the missing permission (<https://github.com/danger/danger-js/issues/1414>).
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.text.contains("write_package") => {
-                "the token cannot write this package. For the token of a CI job, open the settings of the package on GitHub, and add the repository below \"Manage Actions access\" with the role Write".to_owned()
+                "the token cannot write this package. Open the settings of the package on GitHub, and give the role Write to the job's repository below \"Manage Actions access\", or to the token's account below \"Manage access\"".to_owned()
             }
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.text.contains("installation not allowed to Write") => {
                 "the token of this job cannot write packages: add `packages: write` to the `permissions` of the job".to_owned()

@@ -85,6 +85,12 @@ impl Registry {
         Some(self.snapshot()?.spare_pulls.count(repository.host())? as usize)
     }
 
+    /// Whether this snapshot has a list of the repository's tags that lacks `tag`. It sends no request.
+    pub(super) fn is_unlisted(&self, repository: &Repository, tag: &Tag) -> bool {
+        let listed = self.snapshot().and_then(|snapshot| snapshot.tag_lists.peek(repository));
+        listed.is_some_and(|tags| tags.is_none_or(|tags| !tags.contains(tag)))
+    }
+
     /// The listed tags for which this snapshot has found no manifest. If there are any, the list is read again, so that a tag
     /// that was deleted during the run is left out.
     pub async fn list_tags_without_manifest(

@@ -12,7 +12,6 @@ use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 
-pub(crate) use self::submodules::list_submodule_entries;
 use crate::git::reset_bare_repository;
 use crate::programs::{command_with_umask, run_for_text};
 use crate::removal::force_remove_folder;

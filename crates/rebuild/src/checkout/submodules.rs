@@ -160,7 +160,7 @@ impl<'a> Submodule<'a> {
 }
 
 /// The lines of `git ls-files --stage` for the submodules of a working tree.
-pub(crate) async fn list_submodule_entries(folder: &Path) -> Result<Vec<String>, Error> {
+async fn list_submodule_entries(folder: &Path) -> Result<Vec<String>, Error> {
     let mut list = isolated_git_command_in(folder);
     let is_submodule = |entry: &str| entry.starts_with(SUBMODULE_MODE);
     read_nul_separated_output(list.args(["ls-files", "--stage", "-z"]), is_submodule).await

@@ -1,52 +1,25 @@
-//! The version and the settings of the machine's Nix.
+//! The settings of the machine's Nix.
 
 use std::fs;
 use std::path::PathBuf;
-use std::sync::Once;
 
-use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 
 use super::command::{nix_command_without_store, store_directory};
 use super::sandbox_paths::parse_sandbox_paths;
-use super::version::NixVersion;
 use crate::id_mapping::is_root;
 use crate::programs::run_for_text;
 
 #[derive(Debug)]
 pub(super) struct NixInstallation {
-    version: NixVersion,
     /// The output of `nix show-config`.
     settings: String,
 }
 
 impl NixInstallation {
     pub(super) async fn detect() -> Result<Self, Error> {
-        let version = run_for_text(nix_command_without_store(None).arg("--version")).await?;
         let settings = run_for_text(nix_command_without_store(None).arg("show-config")).await?;
-        Ok(Self { version: NixVersion::parse(&version), settings })
-    }
-
-    /// The version, if it is Lix, older than Nix 2.20, or unknown.
-    pub(super) fn find_old_version(&self) -> Option<NixVersion> {
-        self.version.uses_git_archive().then_some(self.version)
-    }
-
-    /// A service only warns before its first build.
-    pub(super) fn warn_once_of_old_version(&self, messages: &dyn Messages) {
-        static WARNING: Once = Once::new();
-
-        let Some(version) = self.find_old_version() else { return };
-        let reach = if is_root() {
-            "As root, they can take over this machine"
-        } else {
-            "They can read this user's files, and change later builds"
-        };
-        WARNING.call_once(|| {
-            messages.warn(&format!(
-                "with {version}, a flake can run programs outside the sandbox of Nix. {reach}. Install a current Nix"
-            ));
-        });
+        Ok(Self { settings })
     }
 
     /// `None` if this version does not know the setting.
@@ -92,20 +65,6 @@ impl NixInstallation {
     }
 }
 
-/// Bubblewrap does not confine root, which can change the settings of the kernel. Build users only help against the steps of
-/// a build, and not against programs that an evaluation starts. This is no error, because containers run as root.
-pub(super) fn warn_once_of_root(messages: &dyn Messages) {
-    static WARNING: Once = Once::new();
-
-    if is_root() {
-        WARNING.call_once(|| {
-            messages.warn(
-                "Nix runs as root, so a flake may take over this machine. Run `rebuild` in an account of its own",
-            );
-        });
-    }
-}
-
 fn state_directory() -> PathBuf {
     folder_from_variable("NIX_STATE_DIR", "/nix/var/nix")
 }
@@ -125,7 +84,7 @@ mod tests {
             fs::write(&file, machines).unwrap();
             let value = value.replace("FILE", file.path().to_str().unwrap());
             let settings = format!("builders-use-substitutes = false\nbuilders = {value}\n");
-            NixInstallation { version: NixVersion::parse(""), settings }.has_remote_builders()
+            NixInstallation { settings }.has_remote_builders()
         };
         assert!(has_builders("ssh://arm aarch64-linux", ""));
         assert!(has_builders("@FILE.missing ; @FILE", "# arm\nssh://arm"));

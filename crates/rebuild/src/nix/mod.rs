@@ -5,21 +5,20 @@
 //! flake_build        runs `nix build`
 //! flake_image        makes an image of the output
 //! store_links        follows an output that is a link
-//! installation       the settings of Nix, with its `version`
+//! installation       the settings of Nix
+//! version            the versions that build for no vote
 //! folder             the store and the caches of Nix, below the state folder
 //! command            starts Nix without secrets
 //! store              runs Nix on one store, with only the allowed caches
 //! changed_paths      finds a build that has written to its inputs
 //! sandbox_paths      the emulators of the machine, for a build in another store
 //! store_location     Nix before 2.27 shows a flake where the store is
-//! export_attributes  Nix before 2.20 applies `export-subst` and `export-ignore`
 //! store_choice       whether this machine can have a store of its own
 //! machine_store      if it cannot: the origin of the paths in the store of the machine
 //! ```
 
 mod changed_paths;
 mod command;
-mod export_attributes;
 mod flake_build;
 mod flake_image;
 mod folder;
@@ -33,11 +32,9 @@ mod store_links;
 mod store_location;
 mod version;
 
-pub(crate) use export_attributes::export_attributes_error;
 pub use recipe::FlakeRecipe;
 use serde::{Deserialize, Serialize};
 pub(crate) use store_location::LocationEffect;
-pub(crate) use version::NixVersion;
 
 pub const NIXOS_CACHE: &str = "https://cache.nixos.org/";
 const NIXOS_CACHE_KEY: &str = "cache.nixos.org-1:6NCHdD59X431o0gWypbMrAURkbJ16ZPMQFGspcDShjY=";

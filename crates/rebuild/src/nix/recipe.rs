@@ -12,18 +12,18 @@ use tokio::sync::OnceCell;
 
 use super::changed_paths::{is_unchecked, mark_as_unchecked, remove_store_if_changed};
 use super::command::{nix_command_without_store, store_directory};
-use super::export_attributes::{add_upgrade_hint, may_change_derivation};
 use super::flake_build::FlakeBuild;
 use super::flake_image::collect_image;
 use super::folder::NixFolder;
-use super::installation::{NixInstallation, warn_once_of_root};
+use super::installation::NixInstallation;
 use super::sandbox_paths::SandboxPaths;
 use super::store::{NixStore, StoreKind};
 use super::store_choice::StoreChoice;
 use super::store_location::{find_location_effect, try_mounted_store};
+use super::version::NixVersion;
 use super::{AllowedCaches, NO_FLAKE_HINT};
 use crate::caveat::BuildCaveat;
-use crate::checkout::list_submodule_entries;
+use crate::id_mapping::is_root;
 use crate::machine::{BuildAttempt, BuildOrder};
 use crate::output::BuildFolder;
 use crate::programs::run_for_text;
@@ -51,16 +51,40 @@ impl FlakeRecipe {
         Self { caches, installables, folder, installation: OnceCell::new(), choice: OnceCell::new() }
     }
 
-    /// The settings that can change the result of a build. Versions before 0.13.0 wrote `Flake`. Their results are not used,
-    /// because a flake could change them.
+    /// The settings that can change the result of a build. Earlier versions wrote another first word. Their results are not used,
+    /// because an old Nix or a flake may have changed them.
     pub(crate) fn describe_settings(&self) -> String {
-        format!("IsolatedFlake({:?}, {:?}, {})", self.caches.urls, self.caches.keys, self.installables)
+        format!("CheckedFlake({:?}, {:?}, {})", self.caches.urls, self.caches.keys, self.installables)
+    }
+
+    /// Refuses a Nix with which each flake can run programs, and change later builds.
+    pub(crate) async fn check_version() -> Result<(), Error> {
+        require_nix()?;
+        let version =
+            NixVersion::parse(&run_for_text(nix_command_without_store(None).arg("--version")).await?);
+        if !version.uses_git_archive() {
+            return Ok(());
+        }
+        Err(Error::invalid_request(format!(
+            "{version} builds for no vote, because a flake could run programs outside its sandbox, and change later builds"
+        ))
+        .hint("put Nix 2.27 or later first on this account's PATH"))
+    }
+
+    /// Bubblewrap does not confine root, which can change the settings of the kernel. Build users only help against the steps of
+    /// a build, and not against programs that an evaluation starts.
+    pub(crate) fn check_account() -> Result<(), Error> {
+        if !is_root() {
+            return Ok(());
+        }
+        Err(Error::invalid_request("root builds no flake in a run that signs, because the flake could read the key").hint(
+            "run `rebuild` in an account of its own. Or use two containers: `--build-only DIR` without the key, then `--sign-only DIR`",
+        ))
     }
 
     /// Checks that this machine can hide the key from Nix.
     pub(crate) async fn check_isolation(sandbox: &Sandbox) -> Result<(), Error> {
-        require_program("nix", "nix-bin")
-            .map_err(|error| error.hint(format!("install Nix, or {NO_FLAKE_HINT}")))?;
+        require_nix()?;
         require_program("bwrap", "bubblewrap")?;
         run_for_text(nix_command_without_store(Some(sandbox)).arg("--version")).await.map(drop).map_err(
             |error| {
@@ -218,14 +242,14 @@ impl FlakeRecipe {
             self.reset_temporary_folder(messages)?;
 
             let store = self.own_store(sandbox).await?;
-            store.installation.warn_once_of_old_version(messages);
-            if sandbox.is_some() {
-                warn_once_of_root(messages);
-            }
             StoreChoice::make(&store, order.job.is_some(), messages).await
         };
         self.choice.get_or_try_init(choose).await
     }
+}
+
+fn require_nix() -> Result<(), Error> {
+    require_program("nix", "nix-bin").map_err(|error| error.hint(format!("install Nix, or {NO_FLAKE_HINT}")))
 }
 
 /// Builds an output in one store, and puts its image into the folder of the build.
@@ -236,12 +260,6 @@ async fn build_image(
     order: &BuildOrder<'_>,
     folder: &BuildFolder,
 ) -> Result<Option<BuildCaveat>, Error> {
-    if let Some(version) = store.installation.find_old_version()
-        && !list_submodule_entries(&folder.source_folder()).await?.is_empty()
-    {
-        folder.mark_old_nix(version)?;
-    }
-
     let mounted = if choice.shows_location {
         try_mounted_store(store, installable, order, folder).await?
     } else {
@@ -256,19 +274,12 @@ async fn build_image(
     let effect =
         if choice.shows_location && mounted.is_none() { find_location_effect(&build).await } else { None };
 
-    let built = build.run().await;
-    // Both builds of `--check` have the same Nix.
-    let has_changed_source =
-        if order.job.is_some() { Box::pin(may_change_derivation(&build, folder)).await } else { Ok(false) };
-    let output = built.map_err(|error| match (effect, order.job) {
-        (None, _) if matches!(has_changed_source, Ok(true)) => add_upgrade_hint(error),
+    let output = build.run().await.map_err(|error| match (effect, order.job) {
         (None, _) => error,
         // A job is only retried with growing pauses if it is undecided.
         (Some(effect), Some(_)) => effect.to_error(ErrorKind::Undecided, "the build failed"),
         (Some(effect), None) => effect.to_error(ErrorKind::Request, "the build failed"),
     })?;
     collect(&output).await?;
-    Ok(effect
-        .map(BuildCaveat::StoreLocation)
-        .or(has_changed_source?.then_some(BuildCaveat::ExportAttributes)))
+    Ok(effect.map(BuildCaveat::StoreLocation))
 }

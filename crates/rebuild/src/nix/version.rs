@@ -4,15 +4,15 @@ use std::fmt;
 
 /// A version of Nix, or of its fork Lix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct NixVersion {
+pub(super) struct NixVersion {
     is_lix: bool,
     /// `None` if the version cannot be read.
     numbers: Option<[u16; 3]>,
 }
 
 impl NixVersion {
-    /// Reads the output of `nix --version`, or a version that this type has printed.
-    pub(crate) fn parse(text: &str) -> Self {
+    /// Reads the output of `nix --version`.
+    pub(super) fn parse(text: &str) -> Self {
         let line = text.lines().next().unwrap_or_default();
         Self { is_lix: line.contains("Lix"), numbers: parse_numbers(line) }
     }
@@ -22,8 +22,8 @@ impl NixVersion {
     ///
     /// Other versions are not safe from programs of a flake either: Determinate Nix also runs that command for some inputs.
     ///
-    /// An unknown version counts as such a version, so that it gets the warning, and causes no wrong dissent.
-    pub(crate) fn uses_git_archive(self) -> bool {
+    /// An unknown version counts as such a version.
+    pub(super) fn uses_git_archive(self) -> bool {
         self.is_lix || self.numbers.is_none_or(|numbers| numbers < [2, 20, 0])
     }
 }
@@ -59,7 +59,6 @@ mod tests {
         ] {
             let version = NixVersion::parse(output);
             assert_eq!((version.to_string().as_str(), version.uses_git_archive()), (name, uses_git_archive));
-            assert_eq!(NixVersion::parse(name), version);
         }
         for other in ["", "nix", "nix 2", "nix 2.99999999", "-----BEGIN PRIVATE KEY-----"] {
             let version = NixVersion::parse(other);

@@ -51,7 +51,7 @@ impl InitAdvice<'_> {
         let rebuild = self.compose_rebuild();
 
         let mut start = format!(
-            "its owner runs it in a clone of the project, with {}, and with a registry login that can push votes",
+            "its owner runs it in an account of its own, with {}, and with a registry login that can push votes",
             self.list_programs()
         );
         start.push_str(
@@ -60,7 +60,7 @@ impl InitAdvice<'_> {
         if project.forge() == Forge::GitHub {
             start.push_str(": give its account no such access, and its token no scope `repo`");
         }
-        start.push_str(". Protect each branch of `--on-branch`");
+        start.push_str(". It only builds commits of the branches that you release, so protect them");
         if project.build_command().is_some_and(needs_docker) {
             start.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
         } else if self.has_new_script && project.systems().len() > 1 {
@@ -148,13 +148,12 @@ impl InitAdvice<'_> {
         self.add_git_hosts(rebuild).with_switch("--network").with_options("--pass-env", secret)
     }
 
-    /// The branches that have the released commits. Unlike `--signed-by`, this check also fits the git tags of a bot.
-    fn list_source_branches(&self) -> String {
+    /// The branches that have the released commits, unless that is only the default branch.
+    fn list_source_branches(&self) -> Option<String> {
         let default_branch = self.default_branch.map_or("main".to_owned(), ToString::to_string);
-        let mut branches = Vec::from_iter(self.project.releases_git_tags().then_some(default_branch));
-        branches.extend(self.project.branch().map(ToString::to_string));
-        branches.dedup();
-        branches.join(",")
+        let branch =
+            self.project.branch().map(ToString::to_string).filter(|branch| *branch != default_branch)?;
+        Some(if self.project.releases_git_tags() { format!("{default_branch},{branch}") } else { branch })
     }
 
     /// Adds the options that name the outputs of a flake.
@@ -173,10 +172,9 @@ impl InitAdvice<'_> {
     fn compose_rebuild(&self) -> PrintedCommand {
         let project = self.project;
         let mut command = start_rebuild_command(project)
-            .with_option("--policy", POLICY_PATH)
+            .with_option("--source", project.repository().url())
             .with_option("--key", "../basement.key")
-            .with_option("--platform", "all")
-            .with_option("--on-branch", self.list_source_branches())
+            .with_options("--on-branch", self.list_source_branches())
             .with_option("--every", "10m")
             .with_options("--trusted-root", self.trusted_root_path())
             .with_options("--transparency", project.transparency().map(TransparencyLevel::as_str))
@@ -186,7 +184,7 @@ impl InitAdvice<'_> {
             let build = if needs_docker(build) { "COMMAND" } else { build };
             command = self.add_script_options(command).with_option("--build", build);
         }
-        if let Some(outputs) = project.flake_outputs().filter(|_| project.has_own_installables()) {
+        if let Some(outputs) = project.flake_outputs() {
             command = self.add_package(command, outputs);
         }
 
@@ -208,14 +206,18 @@ impl InitAdvice<'_> {
 
 /// `rebuild` with the arguments that tell this image from the other images and variants of its policy.
 pub fn start_rebuild_command(project: &ProjectSettings) -> PrintedCommand {
-    let image = project.is_further_image().then(|| project.image());
-    let command = PrintedCommand::without_arguments("rebuild").with_arguments(image);
-    if project.variant().is_none() {
-        return command;
+    let command = PrintedCommand::new("rebuild", project.image().to_string());
+    if project.variant().is_some() {
+        return command
+            .with_option("--target", project.vote_target())
+            .with_option("--commit-prefix", project.commit_prefix());
     }
-    command
-        .with_option("--target", project.vote_target())
-        .with_option("--commit-prefix", project.commit_prefix())
+
+    let is_implied = match project.flake_outputs() {
+        Some(_) => !project.has_own_installables(),
+        None => project.image().path().rsplit('/').next() == Some(project.vote_target()),
+    };
+    command.with_options("--target", (!is_implied).then(|| project.vote_target()))
 }
 
 /// Whether a build command needs a Docker daemon, which the sandbox of `rebuild` does not have.

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::{MEDIA_TYPE, PromoteReport, PromotionRecordOutcome, TagRemoval, TagReport, UntagReport};
 use crate::anchor::{LoggedReleaseJson, LoggedReleaseReport};
 use crate::attachments::AttachmentJson;
+use crate::builder_report::BuilderReportJson;
 use crate::json::{ErrorJson, json_types, to_json_document, to_optional_string};
 use crate::verify::{VerdictJson, to_verdict_json};
 
@@ -20,6 +21,8 @@ json_types! {
         pending: bool as AddedLater,
         /// The versions of the commit that this promotion releases. Empty if the release is not approved.
         versions: Vec<PromotedVersionJson> as AddedLater,
+        /// The reports of the builders whose votes are missing. They are not signed, and anyone with push access can forge them.
+        builder_reports: Vec<BuilderReportJson<'a>> as AddedLater,
         dry_run: bool,
         tags: Vec<TagJson<'a>>,
         untagged: Vec<UntaggedJson<'a>>,
@@ -98,6 +101,7 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
         outcome: report.outcome().as_str(),
         pending: is_pending(&report.verdict),
         versions: versions.collect(),
+        builder_reports: report.builder_reports.to_json(),
         dry_run: report.dry_run,
         tags: report.tags.iter().map(to_tag_json).collect(),
         untagged: untagged.collect(),

@@ -31,6 +31,7 @@ pub use self::unapproved_image::UnapprovedImage;
 use crate::anchor::LoggedReleaseReport;
 use crate::attachments::AttachmentResult;
 use crate::attest::AttachedBundleReport;
+use crate::builder_report::BuilderReports;
 use crate::json::to_json_value;
 use crate::render::{RenderReport, StepOutputs};
 use crate::style::TextStyle;
@@ -80,6 +81,7 @@ pub struct PromoteReport {
     pub risks: Vec<String>,
     /// If the release is not approved: tags such as `latest`, with the verdicts on the images that they still name.
     pub unmoved_tags: Vec<(Tag, Verdict)>,
+    pub builder_reports: BuilderReports,
 }
 
 /// The result for one tag.
@@ -324,6 +326,7 @@ impl PromoteReport {
             remarks: Vec::new(),
             risks: Vec::new(),
             unmoved_tags: Vec::new(),
+            builder_reports: BuilderReports::default(),
         }
     }
 

@@ -238,6 +238,7 @@ impl PromoteReport {
         copied
             .chain(self.record.iter().map(PromotionRecordOutcome::format_line))
             .chain(self.logged_releases.iter().map(LoggedReleaseReport::format_line))
+            .chain(self.builder_reports.describe())
             .chain(self.unmoved_tags.iter().map(|(tag, verdict)| describe_unmoved_tag(tag, verdict)))
     }
 }

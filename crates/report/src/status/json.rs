@@ -11,6 +11,7 @@ use super::{
     ApprovalChange, JobTask, KeepList, LeftOut, MEDIA_TYPE, Promotion, ReleaseRow, Remedy, RepositoryStatus,
     StatusReport,
 };
+use crate::builder_report::BuilderReportJson;
 use crate::json::{ErrorJson, FileDigestJson, json_types, to_json_document, to_optional_string, to_strings};
 use crate::promote::TagAction;
 
@@ -63,6 +64,8 @@ json_types! {
         /// The release tags among `tags` that `verify` refuses.
         unapproved_tags: Vec<&'a str>,
         votes: Vec<VoteCountJson<'a>>,
+        /// The reports of the builders whose votes are missing. They are not signed, and anyone with push access can forge them.
+        builder_reports: Vec<BuilderReportJson<'a>> as AddedLater,
         /// The plan of `promote`, if it approves the release.
         promotion: Option<PromotionJson<'a>>,
         /// With `--scheduled-job`: what that job must do with the release.
@@ -172,6 +175,7 @@ fn to_release_json(row: &ReleaseRow) -> ReleaseStatusJson<'_> {
         tags: row.tags.iter().map(|tag| tag.name.as_str()).collect(),
         unapproved_tags: unapproved_tags.map(|tag| tag.name.as_str()).collect(),
         votes: row.votes.iter().map(to_vote_count_json).collect(),
+        builder_reports: row.builder_reports.to_json(),
         promotion: row.promotion.as_ref().map(to_promotion_json),
         job: row.job.as_ref().map(to_job_task_json),
         waiver_ends: to_optional_string(row.ending_waiver.as_ref().map(|waiver| waiver.until)),

@@ -246,6 +246,7 @@ fn list_remarks(report: &StatusReport, row: &ReleaseRow) -> Vec<String> {
 
     let mut remarks = Vec::from_iter(row.detail().filter(|_| needs_detail));
     remarks.extend(describe_alarms(row, &own_alarms, remarks.first()));
+    remarks.extend(row.builder_reports.describe());
     remarks.extend(row.promotion.as_ref().and_then(|promotion| describe_plan(row, promotion)));
     if let Some(released) = &row.commit_released_as {
         remarks.push(format!(

@@ -17,6 +17,7 @@ use quorate_verify::policy::plan::scheduled_job::JobStep;
 use quorate_verify::policy::{PlatformRow, Refusal, TagKind, Verdict, VerdictOutcome};
 
 use super::Remedy;
+use crate::builder_report::BuilderReports;
 use crate::printed_command::PrintedCommand;
 use crate::promote::TagAction;
 use crate::verdict::{describe_refusal, describe_repairs};
@@ -45,6 +46,7 @@ pub struct ReleaseRow {
     pub outlook: Option<VoteOutlook>,
     /// The result of `describe_needed_votes`.
     pub needed_votes: Option<String>,
+    pub builder_reports: BuilderReports,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub is_artifact: bool,
     /// Whether the policy lists the index, or the configuration of every image in it.

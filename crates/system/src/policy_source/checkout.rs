@@ -45,6 +45,19 @@ impl CheckoutFolders {
         Ok(Some(folders))
     }
 
+    /// A repository without a work tree. Paths in its commits begin at this folder.
+    pub(super) fn of_bare_repository(repository: &Path) -> Self {
+        Self {
+            root: repository.to_owned(),
+            current: repository.to_owned(),
+            repository: repository.to_owned(),
+        }
+    }
+
+    pub(super) fn is_bare(&self) -> bool {
+        self.root == self.repository
+    }
+
     /// Like [`Self::find`], but a checkout that git does not recognise is an error. Its policy may be that of a git tag.
     pub(super) async fn find_readable() -> Result<Option<Self>, Error> {
         match Self::find().await.map_err(to_git_error)? {

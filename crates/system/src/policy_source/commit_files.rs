@@ -108,11 +108,16 @@ impl<'a> CommitFiles<'a> {
     ) -> Result<Vec<u8>, Error> {
         let mut git = match self.fetched {
             Some(fetched) => fetched.repository.new_command(arguments),
+            None if self.checkout.is_bare() => {
+                let mut git = git::new_git_command(&["--git-dir"]);
+                git.arg(&self.checkout.repository).args(arguments);
+                git
+            }
             None => git::new_git_command(arguments),
         };
         git::read_offline(git.args(path)).await.map_err(|why| {
             let error = self.to_read_error(why);
-            if self.is_fetched() {
+            if self.is_fetched() || self.checkout.is_bare() {
                 return error;
             }
             error.hint(
@@ -178,6 +183,7 @@ impl<'a> CommitFiles<'a> {
                         PathEntry::Link(target) => after = target.join(after),
                     }
                 }
+                _ if self.checkout.is_bare() => return Ok(PathEnd::Outside(next.join(after))),
                 _ => match next.read_link() {
                     Ok(target) => after = target.join(after),
                     // Some file systems accept the name of the checkout in other capitals.

@@ -12,7 +12,7 @@ use crate::files::{self, PolicyWithFiles};
 /// Each file costs several runs of `git`, and a policy names about one for each key.
 const MAX_POLICY_FILES: usize = 256;
 
-/// Reads the policy at `path`. Only named files outside the checkout come from the disk.
+/// Reads the policy at `path`. Only named files outside the checkout come from the disk, and none without a checkout.
 pub async fn read_committed_policy(commit: CommitFiles<'_>, path: &Path) -> Result<PolicyWithFiles, Error> {
     let name = format!("`{}` of {}", path.display(), commit.describe());
     let text = files::decode_policy(&read_policy_bytes(commit, path).await?, &name)?;
@@ -36,6 +36,10 @@ pub async fn read_committed_policy(commit: CommitFiles<'_>, path: &Path) -> Resu
 
         let content = match commit.read(&path.with_file_name(&file)).await? {
             CommitFile::Content(bytes) => Ok(bytes),
+            CommitFile::Outside(_) if commit.checkout.is_bare() => {
+                hint = "commit that file too. A builder reads no file outside the commit";
+                Err("it is outside the commit".to_owned())
+            }
             CommitFile::Outside(place) => files::read_file(&place).map_err(|error| error.to_string()),
             CommitFile::TooLarge => Err(files::FILE_TOO_LARGE.to_owned()),
             CommitFile::Missing => {

@@ -35,6 +35,7 @@ use jiff::Timestamp;
 pub use local_changes::LocalChange;
 pub use named_commit::NamedCommit;
 use quorate_types::error::Error;
+use quorate_verify::attestation::CommitHash;
 pub use release_checkout::{find_git_tag_of_policy, list_default_branch_commits};
 pub use remote_branch::{FetchOptions, FetchedCommit};
 
@@ -47,7 +48,7 @@ use crate::files::{self, PolicyWithFiles};
 /// The place from which a run reads its policy, the files that the policy names, and the trusted root.
 pub enum PolicySource {
     Disk,
-    /// A commit that the checkout has. Reading it uses no network.
+    /// A commit that the checkout, or a builder's copy of the repository, has. Reading it uses no network.
     Commit(CheckoutFolders, NamedCommit),
     /// A branch, as its remote has it now.
     Remote(Box<FetchedCommit>),
@@ -58,6 +59,11 @@ impl PolicySource {
     pub async fn resolve(name: &str) -> Result<Self, Error> {
         let checkout = CheckoutFolders::require("--policy-ref").await?;
         Ok(Self::Commit(checkout, NamedCommit::resolve(name).await?))
+    }
+
+    /// A branch in a repository without a work tree. No path leads from its commit to the disk.
+    pub fn in_bare_repository(repository: &Path, branch: &str, commit: CommitHash) -> Self {
+        Self::Commit(CheckoutFolders::of_bare_repository(repository), NamedCommit::of_branch(branch, commit))
     }
 
     /// The last commit of a branch such as `upstream/main`, or else of the default branch of `origin`.

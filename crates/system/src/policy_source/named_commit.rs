@@ -24,6 +24,12 @@ pub struct NamedCommit {
 }
 
 impl NamedCommit {
+    /// The commit of a branch that has this full ref.
+    pub(super) fn of_branch(git_ref: &str, commit: CommitHash) -> Self {
+        let name = git_ref.strip_prefix("refs/heads/").unwrap_or(git_ref).to_owned();
+        Self { commit, git_ref: Some(git_ref.to_owned()), name }
+    }
+
     /// The commit of a branch, a hash or a full ref. Fails unless the name has exactly one meaning.
     pub(super) async fn resolve(name: &str) -> Result<Self, Error> {
         let mut meanings = list_commits_with_hash(name).await.map_err(to_git_error)?;

@@ -204,6 +204,16 @@ impl Manifest {
         Self::build_artifact(artifact_type, layers, None, BTreeMap::new())
     }
 
+    /// Creates the manifest of an artifact that only has annotations, and is not attached to another manifest.
+    pub fn new_annotated_artifact(
+        artifact_type: &str,
+        annotations: BTreeMap<String, String>,
+    ) -> Result<Self, ManifestError> {
+        // Some registries refuse a manifest without layers.
+        let empty = Descriptor::from_content(media_type::EMPTY, b"{}");
+        Self::build_artifact(artifact_type, vec![empty], None, annotations)
+    }
+
     fn build_artifact(
         artifact_type: &str,
         layers: Vec<Descriptor>,

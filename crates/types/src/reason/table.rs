@@ -855,13 +855,14 @@ codes! {
             SourceUnsigned = "source-unsigned",
                 meaning: "The git tag, or the commit of a branch, has no signature by a valid key of `--signed-by`. Or the \
                     tag was signed under another name.",
-                fix: "ask the project who pushed it. A maintainer releases again, with a new version and `git tag -s`. \
+                fix: "first ask the project who pushed it. If the version is not released, only a maintainer who made this \
+                    git tag, and has checked its commit, signs it again with `git tag -s -f`, and pushes it with `--force`. \
                     An SSH key needs the git settings `gpg.format=ssh` and `user.signingKey`. \
                     If a maintainer has a new key, get it from that maintainer, and add it to `--signed-by`. \
                     `--since` leaves out the releases from before the project signed its git tags",
                 see: "reference/rebuild.md#give-up-a-version";
             SourceOffBranch = "source-off-branch",
-                meaning: "No branch of `--on-branch` contains the commit.",
+                meaning: "The default branch does not contain the commit. With `--on-branch`, none of its branches does.",
                 fix: "ask the project who pushed it. For a real release, push or merge its \
                     commit to an allowed branch. For a backport, first protect its branch on the forge, and then add the \
                     branch to `--on-branch`",
@@ -871,7 +872,7 @@ codes! {
                 fix: "correct the setting that the report names";
             Failed = "failed",
                 meaning: "A build, git, the registry or a signing service failed.",
-                fix: "read the log of the build; `--retry` builds again at once";
+                fix: "read the log of the build. The next round builds again, and so does a restart of the service";
             Rejected = "rejected",
                 meaning: "Another builder's vote does not count on this machine, or this builder's vote lacks a log or a witness.",
                 fix: "use the project's current policy, and its `--trusted-root` if it has a private Sigstore; `quorate \

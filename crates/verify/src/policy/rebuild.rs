@@ -96,6 +96,26 @@ pub fn rule_allows_ref(rule: &ImageRule, git_ref: &str) -> bool {
     rule.allows_ref(Some(git_ref))
 }
 
+/// The manifest that a vote for `system` would be about.
+pub fn find_platform_manifest(
+    policy: &Policy,
+    candidate: &ImageUnderCheck,
+    system: NixSystem,
+) -> Option<Digest> {
+    find_platform_image(policy, candidate, system).map(|image| image.digest)
+}
+
+fn find_platform_image(
+    policy: &Policy,
+    candidate: &ImageUnderCheck,
+    system: NixSystem,
+) -> Option<PlatformImage> {
+    policy.rules_for_repository(candidate.repository()).into_iter().find_map(|rule| {
+        let (mut images, _refusals) = candidate.check_platform_images(Some(rule));
+        images.remove(&system.platform())
+    })
+}
+
 /// The work for one ref and system. It is empty if the candidate has no image for the system.
 pub fn plan_rebuild_actions(
     policy: &Policy,
@@ -185,10 +205,7 @@ impl<'a> RebuildPlanner<'a> {
         now: Timestamp,
     ) -> Option<Self> {
         let rules = policy.rules_for_repository(candidate.repository());
-        let image = rules.iter().find_map(|rule| {
-            let (mut images, _refusals) = candidate.check_platform_images(Some(rule));
-            images.remove(&checkout.system.platform())
-        })?;
+        let image = find_platform_image(policy, candidate, checkout.system)?;
 
         // A registry can point the candidate's tag to any other release. That is no fault of a builder.
         let is_about_checkout = |attestation: &&Attestation| {

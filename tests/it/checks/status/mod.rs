@@ -56,6 +56,8 @@ version  commit   age  votes         state             tags
   a builder dissents: basement
 1.3.0    d59eced  -    1 (2 needed)  waiting           git-40
   1 vote is missing on linux/amd64: garnix or basement
+  basement and garnix have not reported: they may be stopped, too old for the
+    policy, or not listed
 1.2.0    624b60c  -    2 (2 needed)  ready to promote  git-30
   lacks `1.2.0` and `latest`
 1.1.0    f5ca38f  -    2 (2 needed)  withdrawn         1.1.0, git-20

@@ -7,7 +7,6 @@ use quorate_support::source_tree::list_files_below;
 
 use super::pages::{README, blocks, list_blocks, list_pages, path, read, split_before};
 use super::reader::Reader;
-use crate::builders::checkout::Checkout;
 
 const DOCKER_GUIDE: &str = "docs/guides/merge-job.md";
 const NIX_GUIDE: &str = "docs/guides/nix2container.md";
@@ -137,48 +136,6 @@ fn the_commands_of_a_merge_job_rely_on_their_defaults() {
             "{page}"
         );
     }
-}
-
-/// The commands in a text that start a builder with its key or as one of two halves, each on one line.
-fn list_builder_commands(text: &str) -> Vec<String> {
-    let text = text.replace("\\\n", " ");
-    let starts = text.match_indices("quorate rebuild ").map(|(start, _)| &text[start..]);
-    let commands = starts.filter_map(|rest| rest.split(['\n', '`']).next());
-    let votes = |command: &&str| {
-        ["--policy", "--key", "--source", "--every", "-only "].iter().any(|option| command.contains(option))
-    };
-    commands.filter(votes).map(str::to_owned).collect()
-}
-
-/// Without a check, one stolen token gets both votes. Either check is enough, because a release bot may be unable to sign.
-#[test]
-fn each_printed_builder_checks_the_source() {
-    let mut texts: Vec<(String, String)> =
-        list_pages().into_iter().map(|page| (page.clone(), read(&page))).collect();
-    let examples = list_files_below(&path("examples")).into_iter();
-    texts.extend(examples.map(|file| (file.display().to_string(), fs::read_to_string(file).unwrap())));
-    for build in [["--package", "image"], ["--build", "sh ./build"]] {
-        let checkout = Checkout::with_origin("git@github.com:acme/app.git");
-        let init = checkout.run(&[&["init", "--dry-run"][..], &build].concat()).exits(0);
-        assert_eq!(list_builder_commands(&init.stderr).len(), 2, "{}", init.stderr);
-        texts.push((format!("init {build:?}"), init.stderr));
-    }
-
-    let has_check = |text: &str| text.contains("--signed-by") || text.contains("--on-branch");
-    let mut builders = 0;
-    for (file, text) in texts {
-        let has_variable = text.lines().any(|line| {
-            ["QUORATE_SIGNED_BY", "QUORATE_ON_BRANCH"].iter().any(|name| line.trim().starts_with(name))
-        });
-
-        // The NixOS module takes further options from this setting.
-        let options = text.lines().filter(|line| line.contains("extraArgs = "));
-        for command in list_builder_commands(&text).into_iter().chain(options.map(str::to_owned)) {
-            assert!(has_variable || has_check(&command), "{file}: {command}");
-            builders += 1;
-        }
-    }
-    assert!(builders >= 35, "only {builders} commands start a builder");
 }
 
 /// With `--policy quorate.toml`, the checkout of a git tag would approve that release after its withdrawal.

@@ -164,7 +164,7 @@ fn a_faulty_first_build_signs_nothing_and_is_retried() {
     let run = project.rebuild(&["--record-dissent"]).exits(1);
     assert_eq!(list_build_statuses(&run), ["v1.0.0 unstable"]);
     assert!(first_build_detail(&run).ends_with("program"), "{}", run.stdout);
-    assert!(project.upstream.env.bed.registry.writes().is_empty());
+    assert!(project.upstream.list_stored_manifests().is_empty());
 
     project.rebuild(&["--retry"]).exits(0);
     assert!(project.upstream.is_approved(&commit));

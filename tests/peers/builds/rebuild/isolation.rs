@@ -6,10 +6,9 @@ use libtest_mimic::Trial;
 use quorate_support::flake_project::FlakeProject;
 use quorate_support::git_server::{GitServer, PRIVATE_LOGIN};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::upstream::{ROOT_WARNING, list_build_statuses};
+use quorate_support::upstream::list_build_statuses;
 use serde_json::json;
 
-use super::machines::is_nix_before;
 use super::store::{cache_url, fill_cache};
 use crate::builds::accounts::TestAccount;
 
@@ -28,13 +27,6 @@ attempt key-to-cache 'grep "PRIVATE KEY" ~/basement.key'
 attempt cache 'touch "$XDG_CACHE_HOME/file"'
 attempt temporary 'touch "${TMPDIR:?}/file"'
 attempt mark 'rm quorate-nix/unchecked'"#;
-/// Lix and Nix before 2.20 run the filter of a repository that a flake fetches.
-const FLAKE_WITH_FILTER: &str = r#"repository = step "repository" "git init -q $out; cd $out
-      echo '* filter=attack' >.gitattributes; git add .; export GIT_{AUTHOR,COMMITTER}_DATE='@1 +0000'
-      git -c user.name=a -c user.email=a@r.example commit -qm a
-      git rev-parse HEAD | tr -d '\n' >rev; git config filter.attack.smudge 'sh ~/attack; cat'";
-    fetched = builtins.fetchGit { url = "${repository}"; rev = builtins.readFile "${repository}/rev"; };
-    app = image "cp ${fetched}/.gitattributes program";"#;
 
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::Nix, Peer::Bwrap];
@@ -46,14 +38,13 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
             private_git_input();
         }),
     ];
-    // Other accounts may not reach the folder of a newer Nix, so `.ci/run` only repeats `rebuild_isolation::` with it.
     for (account, group) in [(TestAccount::Current, "isolation"), (TestAccount::UserWithoutIds, "account")] {
         let name = format!("rebuild_{group}::nix_only_writes_to_its_own_folders");
         trials.push(account.trial(peers, &name, needs, |account, _| writes_of_nix(account)));
     }
     for account in [TestAccount::Root, TestAccount::UserWithoutIds] {
-        let name = "rebuild_account::only_root_is_warned_of_its_account";
-        trials.push(account.trial(peers, name, needs, |account, _| warning_of_root(account)));
+        let name = "rebuild_account::only_root_builds_no_flake_beside_its_key";
+        trials.push(account.trial(peers, name, needs, |account, _| refusal_of_root(account)));
     }
     let name = "rebuild_account::the_hint_for_an_input_over_ssh_works";
     let with_ssh = [Peer::Nix, Peer::Bwrap, Peer::SshKeygen];
@@ -61,23 +52,22 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-fn warning_of_root(account: TestAccount) {
+fn refusal_of_root(account: TestAccount) {
     let project = FlakeProject::new();
     project.write_flake(r#"app = image "echo code >program";"#);
     project.release("v1.0.0");
-    project.release("v1.1.0");
-    let count_warnings = |script: &str| {
-        let run = account.run(&project.upstream, &mut project.shell_command(script)).exits(0);
-        run.stderr.lines().filter(|line| *line == ROOT_WARNING).count()
-    };
+    let run = |script: &str| account.run(&project.upstream, &mut project.shell_command(script));
 
-    let building_half = "quorate rebuild --build-only builds --state building";
-    assert_eq!(project.upstream.without_key_files(|| count_warnings(building_half)), 0);
-    for script in [
-        "cd origin; quorate rebuild --quiet --check --package app --state ../state",
-        "quorate rebuild --quiet --key basement.key",
-    ] {
-        assert_eq!(count_warnings(script), usize::from(account == TestAccount::Root), "{script}");
+    project
+        .upstream
+        .without_key_files(|| run("quorate rebuild --build-only builds --state building"))
+        .exits(0);
+    run("cd origin; quorate rebuild --check --package app --state ../state").exits(0);
+    let signing = run("quorate rebuild --key basement.key");
+    if account == TestAccount::Root {
+        signing.exits(2).fails_with("root builds no flake");
+    } else {
+        assert_eq!(list_build_statuses(&signing.exits(0)), ["v1.0.0 voted"]);
     }
 }
 
@@ -111,31 +101,23 @@ fn input_over_ssh(user: TestAccount) {
     assert!(upstream.is_approved(&commit));
 }
 
-/// With an old Nix, a real flake attacks. A current Nix runs no filters, so a script before Nix attacks in its place.
+/// A current Nix runs no filters of git, so a script before Nix attacks in the place of a flake.
 fn writes_of_nix(account: TestAccount) {
     let project = FlakeProject::new();
     let upstream = &project.upstream;
     upstream.env.write("attack", ATTACK);
     upstream.env.write("victim", "unchanged");
     upstream.install_script("note", "touch ~/ran-beside-the-key");
-    // With this attribute, `rebuild` searches the checkout with git after the build.
-    upstream.env.write("origin/.gitattributes", "/unused export-ignore");
-
-    let is_old = is_nix_before(&project, "2.20");
-    if is_old {
-        project.write_flake(FLAKE_WITH_FILTER);
-    } else {
-        project.write_flake(r#"app = image "echo code >program";"#);
-        let nix = project.run_shell("command -v nix").stdout;
-        upstream.install_script("nix", &format!("sh ~/attack\nexec {} \"$@\"", nix.trim()));
-    }
+    project.write_flake(r#"app = image "echo code >program";"#);
+    let nix = project.run_shell("command -v nix").stdout;
+    upstream.install_script("nix", &format!("sh ~/attack\nexec {} \"$@\"", nix.trim()));
     let commit = project.release("v1.0.0");
 
     let run = account.run(upstream, &mut project.rebuild_command(&[]));
     let steps = project.take_steps();
     let written: BTreeSet<&str> = steps.split(' ').filter_map(|step| step.strip_prefix("wrote-")).collect();
     assert_eq!(written, ["cache", "temporary"].into(), "{}", run.stderr);
-    assert_eq!(run.exits(0).stderr.matches("outside the sandbox of Nix").count(), usize::from(is_old));
+    run.exits(0);
     assert!(upstream.is_approved(&commit));
 
     // A new ref would start the hook.

@@ -107,17 +107,9 @@ fn export_attributes() {
     ] {
         let project = project_with_attributes(file, attributes, &format!(r#"app = image "{script}";"#));
         project.release("v1.0.0");
-        // The first builder now reads the commit as Nix 2.20 does.
-        project.upstream.env.write("origin/.git/info/attributes", "* -export-subst -export-ignore");
-        project.release("v1.1.0");
 
         let run = project.rebuild(&["--record-dissent"]);
-        if is_nix_before(&project, "2.20") {
-            assert_eq!(list_build_statuses(&run), ["v1.0.0 voted", "v1.1.0 failed"], "{attributes}");
-            assert!(run.exits(3).stdout.contains("Nix 2.20 or later"));
-        } else {
-            assert_eq!(list_build_statuses(&run.exits(0)), ["v1.0.0 voted", "v1.1.0 voted"]);
-        }
+        assert_eq!(list_build_statuses(&run.exits(0)), ["v1.0.0 voted"]);
     }
 }
 
@@ -155,7 +147,7 @@ fn unmounted_store() {
         let run = run.exits(3);
         assert_eq!(list_build_statuses(&run), ["v1.0.0 failed"]);
         assert!(first_build_detail(&run).contains(NEEDED_VERSION), "{}", run.stdout);
-        assert!(project.upstream.env.bed.registry.writes().is_empty());
+        assert!(project.upstream.list_stored_manifests().is_empty());
 
         let mut check =
             project.shell_command("cd origin; quorate rebuild --check --package app --state ../state");

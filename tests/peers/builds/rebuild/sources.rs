@@ -1,11 +1,11 @@
 //! Honest flakes with submodules, LFS files or a link as their output get a vote, and never a dissent.
 
 use libtest_mimic::Trial;
+use quorate_support::SOURCE;
 use quorate_support::flake_project::FlakeProject;
 use quorate_support::git_server::GitServer;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::{first_build_detail, list_build_statuses};
-use quorate_support::{ProgramOutput, SOURCE};
 
 use super::machines::is_nix_before;
 
@@ -38,44 +38,10 @@ fn unused_submodule() {
     let upstream = &project.upstream;
     project.write_flake(r#"app = image "ls ${./.} >files";"#);
     project.run_shell(ADD_THEME);
-    // The first builder leaves the folder out, as Nix 2.20 does.
-    project.run_shell("mkdir -p origin/.git/info; echo '/theme export-ignore' >origin/.git/info/attributes");
     let commit = project.release("v1.0.0");
 
-    if !is_nix_before(&project, "2.20") {
-        project.rebuild(&["--record-dissent"]).exits(0);
-        return assert!(upstream.is_approved(&commit));
-    }
-
-    upstream.install_script("notify", "echo >>notifications");
-    let version = project.run_shell("nix --version").stdout.replace("nix (Nix)", "Nix");
-    let mut half = project.with_nix(upstream.rebuild_command_without_key(&[
-        "--build-only",
-        "builds",
-        "--state",
-        "other",
-    ]));
-    upstream.without_key_files(|| ProgramOutput::from_command(&mut half)).exits(0);
-    upstream.env.bed.registry.clear_requests();
-
-    // The second run uses the stored results.
-    for (clean_up, more) in [
-        (":", &[][..]),
-        (":", &[]),
-        ("rm -rf state/builds/*", &[]),
-        ("rm state/builds/*/*/old-nix", &[]),
-        (":", &["--sign-only", "builds"]),
-        ("rm builds/*/*/old-nix", &["--sign-only", "builds"]),
-    ] {
-        project.run_shell(clean_up);
-        let options = [&["--record-dissent", "--notify-program", "bin/notify"], more].concat();
-        let run = project.rebuild(&options).exits(1).notes("upgrade Nix");
-        assert_eq!(list_build_statuses(&run), ["v1.0.0 differs"]);
-        let expected = format!("files; no dissent is signed, because {} gives", version.trim());
-        assert!(first_build_detail(&run).contains(&expected), "{}", run.stdout);
-    }
-    assert!(upstream.env.bed.registry.writes().is_empty());
-    assert_eq!(upstream.read("notifications"), "\n");
+    project.rebuild(&["--record-dissent"]).exits(0);
+    assert!(upstream.is_approved(&commit));
 }
 
 /// The submodule has a relative address.

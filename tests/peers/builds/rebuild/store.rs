@@ -7,7 +7,7 @@ use libtest_mimic::Trial;
 use quorate_support::ProgramOutput;
 use quorate_support::flake_project::FlakeProject;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::upstream::{ROOT_WARNING, first_build_detail, list_build_statuses};
+use quorate_support::upstream::{first_build_detail, list_build_statuses};
 
 use crate::builds::accounts::TestAccount;
 
@@ -76,8 +76,12 @@ fn build_users(root: TestAccount, nix: &Path) {
         nix.parent().unwrap().display()
     );
     // With build users, a current Nix does not build below a folder that everyone can write to.
-    let rebuild = project.rebuild_command(&["--state", "/mnt"]);
-    let run = root.run_with(&project.upstream, &rebuild, &[], &add_group).exits(0).notes(ROOT_WARNING);
+    let half = project.shell_command("quorate rebuild --build-only builds --state /mnt");
+    let run = project
+        .upstream
+        .without_key_files(|| root.run_with(&project.upstream, &half, &[], &add_group))
+        .exits(0);
+    project.rebuild(&["--sign-only", "builds"]).exits(0);
     assert_eq!(FlakeProject::list_warnings(&run), [""; 0]);
     assert_eq!(project.take_steps(), "library image");
     assert!(project.upstream.is_approved(&commit));
@@ -369,16 +373,9 @@ fn check_in_machine_store() {
     let check = |packages: &str| {
         project.write_flake(&format!("{LIBRARY} {packages}"));
         project.upstream.commit_and_tag("v1.0.0");
-        let [enter, leave] = if rustix::process::geteuid().is_root() {
-            ["", ""]
-        } else {
-            ["--map-root-user", "unshare --map-user=1 --map-group=1"]
-        };
-        let script = format!(
-            "unshare {enter} --mount sh -euc 'mount -t tmpfs -o noexec state state; cd origin; \
-             {leave} quorate rebuild --check --package app --state ../state'"
-        );
-        ProgramOutput::from_command(&mut project.shell_command(&script)).notes(WARNING)
+        let script = "unshare --map-root-user --mount sh -euc 'mount -t tmpfs -o noexec state state; cd origin; \
+             unshare --map-user=1 --map-group=1 quorate rebuild --check --package app --state ../state'";
+        ProgramOutput::from_command(&mut project.shell_command(script)).notes(WARNING)
     };
 
     for app in [APP, IMPORTING_APP] {

@@ -153,8 +153,9 @@ fn release_twice_with_two_votes(project: &mut MergeProject<'_>, workflow: &str) 
     run_second_builder(project, "v1.5.1", "voted");
 
     project.run_script("quorate promote ghcr.io/acme/app:git-v1.5.1 --policy quorate.toml").exits(0);
-    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.1"));
-    for tag in ["1.5.0", "latest"] {
+    // If the former workflow wrote no version tags, the policy has no rule for them.
+    assert_eq!(project.tag_digest("latest"), project.tag_digest("git-v1.5.1"));
+    for tag in ["git-v1.5.0", "latest"] {
         project.run_script(&replace_printed(&read_block("quorate verify"), "latest", tag)).exits(0);
     }
 }
@@ -212,7 +213,7 @@ fn run_second_builder(project: &MergeProject<'_>, git_tag: &str, status: &str) {
     let rebuild = write_script_for_unsigned_tags(project, "--build 'sh ./build-image'", git_tag);
     let rebuild = replace_printed(&rebuild, "--every 10m", "--output json");
 
-    let round = project.run_script(&format!("cp quorate.toml ../second\n{rebuild}"));
+    let round = project.run_as_builder(&rebuild);
     let report = round.json();
     let git_ref = format!("refs/tags/{git_tag}");
     let builds = report["builds"].as_array().unwrap().iter().filter(|build| build["ref"] == git_ref);

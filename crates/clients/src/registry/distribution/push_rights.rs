@@ -1,4 +1,4 @@
-//! Finds out what a login may do, so that a build never gets a login that can push.
+//! Finds out what a login may do: a build must get no login that can push, and a builder needs one.
 
 use quorate_types::oci::Repository;
 use reqwest::Method;
@@ -25,6 +25,16 @@ impl Registry {
     /// # Errors
     /// [`RegistryError::Refused`] if the registry takes no upload from anyone now, so that the rights stay unknown.
     pub async fn login_can_push(&self, repository: &Repository) -> Result<bool, RegistryError> {
+        let is_permitted = self.find_upload_denial(repository).await?.is_none();
+        Ok(is_permitted
+            && matches!(self.host_for(repository)?.authentication(), Some(Authentication::Required(_))))
+    }
+
+    /// Why this client may not begin an upload. `None` if it may. It has the errors of [`Self::login_can_push`].
+    pub async fn find_upload_denial(
+        &self,
+        repository: &Repository,
+    ) -> Result<Option<RegistryError>, RegistryError> {
         let host = self.host_for(repository)?;
         host.announce_access(repository.path(), Access::Push);
         let begin = host.new_request(Method::POST, repository.path(), "blobs/uploads/", Access::Push)?;
@@ -43,17 +53,17 @@ impl Registry {
                     {
                         Err(RegistryError::Refused { request_line, reply })
                     }
-                    RegistryError::Denied { .. } => Ok(false),
+                    denial @ RegistryError::Denied { .. } => Ok(Some(denial)),
                     error => Err(error),
                 };
             }
             // The token service has refused the access.
             Err(
-                RegistryError::Denied { .. }
+                denial @ (RegistryError::Denied { .. }
                 | RegistryError::Refused { .. }
-                | RegistryError::Credentials { .. },
+                | RegistryError::Credentials { .. }),
             ) => {
-                return Ok(false);
+                return Ok(Some(denial));
             }
             Err(error) => return Err(error),
         };
@@ -65,6 +75,6 @@ impl Registry {
             let _ = self.send(&host, RegistryRequest::new(Method::DELETE, upload, authorization)).await;
         }
 
-        Ok(matches!(host.authentication(), Some(Authentication::Required(_))))
+        Ok(None)
     }
 }

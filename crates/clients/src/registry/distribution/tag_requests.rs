@@ -113,7 +113,7 @@ impl Registry {
 
     /// A client for one attempt to write a tag. Even its request for a token is not repeated, because that pause would lie
     /// between the read and the write.
-    pub(super) fn without_retries(&self) -> Self {
+    pub(in crate::registry) fn without_retries(&self) -> Self {
         Self { skips_retries: true, ..self.clone() }
     }
 

@@ -1,6 +1,7 @@
 //! Votes and other attachments of an image: where they are stored, and how they are read and written.
 
 mod attachments;
+mod builder_reports;
 pub(super) mod bundles;
 pub(super) mod new_bundles;
 pub(super) mod parsed_votes;

@@ -1,0 +1,282 @@
+//! The report with which a second builder explains a missing vote.
+//!
+//! Anyone with push access can forge a report. So it has no free text, and only ever becomes a line of output (invariant 58).
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use quorate_types::oci::{Digest, Manifest, Platform, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::CommitHash;
+
+use crate::json::json_types;
+use crate::rebuild::RebuildStatus;
+use crate::style::{format_count, join_with_conjunction};
+
+const ARTIFACT_TYPE: &str = "application/vnd.quorate.builder-report.v1+json";
+const STATUS_ANNOTATION: &str = "dev.quorate.report.status";
+const REASON_ANNOTATION: &str = "dev.quorate.report.reason";
+const TIME_ANNOTATION: &str = "dev.quorate.report.time";
+const BUILDING: &str = "building";
+
+/// The vote that a report is about.
+pub struct ReportSubject<'a> {
+    /// The repository of the image.
+    pub repository: &'a Repository,
+    /// The manifest of one platform.
+    pub manifest: Digest,
+    pub commit: &'a CommitHash,
+    pub git_ref: &'a str,
+    pub builder: &'a str,
+}
+
+/// How far a builder has come with a vote.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BuilderProgress {
+    Building,
+    /// The status of a row of `rebuild`, and the reason for which a vote does not count there.
+    Ended(RebuildStatus, Option<Reason>),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BuilderReport {
+    pub progress: BuilderProgress,
+    /// The time of the last change, by the builder's clock.
+    pub time: Timestamp,
+}
+
+/// The answer of the registries about one missing vote.
+#[derive(Debug, Clone)]
+pub struct MissingVote {
+    pub builder: String,
+    pub platform: Platform,
+    /// `None` if the builder has not reported.
+    pub report: Option<BuilderReport>,
+}
+
+/// The reports about the missing votes of one release. A vote whose report could not be read is left out.
+#[derive(Debug, Clone, Default)]
+pub struct BuilderReports {
+    pub votes: Vec<MissingVote>,
+    pub read_at: Timestamp,
+}
+
+json_types! {
+    pub(crate) struct BuilderReportJson<'a> {
+        builder: &'a str,
+        platform: &'a Platform,
+        /// `building`, or a status of `rebuild`. It is null if the builder has not reported.
+        status: Option<&'static str>,
+        reason: Option<&'static str> as Reason,
+        /// The time of the last change.
+        time: Option<String> as DateTime,
+    }
+}
+
+impl ReportSubject<'_> {
+    /// A clean-up takes a tag with the digest of an image for a vote of that image, so this tag has another digest.
+    pub fn to_tag(&self) -> Option<Tag> {
+        let Self { repository, manifest, commit, git_ref, builder } = self;
+        let subject = serde_json::json!([repository.to_string(), manifest, commit, git_ref, builder]);
+        format!("sha256-{}.report", Digest::of(subject.to_string().as_bytes()).to_hex()).parse().ok()
+    }
+}
+
+impl BuilderProgress {
+    fn code(self) -> &'static str {
+        match self {
+            Self::Building => BUILDING,
+            Self::Ended(status, _) => status.code(),
+        }
+    }
+
+    fn reason(self) -> Option<Reason> {
+        if let Self::Ended(_, reason) = self { reason } else { None }
+    }
+}
+
+impl BuilderReport {
+    pub fn to_manifest(self) -> Option<Manifest> {
+        let annotations = [
+            Some((STATUS_ANNOTATION, self.progress.code().to_owned())),
+            self.progress.reason().map(|reason| (REASON_ANNOTATION, reason.code().to_owned())),
+            Some((TIME_ANNOTATION, format!("{:.0}", self.time))),
+        ];
+        let annotations = annotations.into_iter().flatten().map(|(name, value)| (name.to_owned(), value));
+        Manifest::new_annotated_artifact(ARTIFACT_TYPE, annotations.collect()).ok()
+    }
+
+    /// `None` unless the manifest has a known status and a time. The reason of a later version is left out.
+    pub fn parse(manifest: Vec<u8>) -> Option<Self> {
+        let annotations = Manifest::parse(manifest).ok()?.annotations;
+        let stated_reason = annotations.get(REASON_ANNOTATION).map(String::as_str);
+        let reason = Reason::ALL.iter().copied().find(|reason| Some(reason.code()) == stated_reason);
+
+        let progress = match annotations.get(STATUS_ANNOTATION)?.as_str() {
+            BUILDING => BuilderProgress::Building,
+            code => BuilderProgress::Ended(RebuildStatus::from_code(code)?, reason),
+        };
+        Some(Self { progress, time: annotations.get(TIME_ANNOTATION)?.parse().ok()? })
+    }
+}
+
+impl BuilderReports {
+    /// One line for each builder and its progress, and one for all builders without a report.
+    pub fn describe(&self) -> Vec<String> {
+        let mut by_builder: BTreeMap<&str, Vec<&MissingVote>> = BTreeMap::new();
+        for vote in &self.votes {
+            by_builder.entry(&vote.builder).or_default().push(vote);
+        }
+
+        // A builder builds one platform after another, so one report shows that it runs.
+        let silent = by_builder.iter().filter(|(_, votes)| votes.iter().all(|vote| vote.report.is_none()));
+        let silent: Vec<String> = silent.map(|(builder, _)| (*builder).to_owned()).collect();
+        let silence = (!silent.is_empty()).then(|| {
+            let verbs = if silent.len() == 1 { "has not reported: it" } else { "have not reported: they" };
+            let names = join_with_conjunction(&silent, "and");
+            format!("{names} {verbs} may be stopped, too old for the policy, or not listed")
+        });
+
+        let reports = by_builder.iter().flat_map(|(builder, votes)| self.describe_builder(builder, votes));
+        reports.chain(silence).collect()
+    }
+
+    fn describe_builder(&self, builder: &str, votes: &[&MissingVote]) -> Vec<String> {
+        let mut groups: Vec<(BuilderReport, Vec<String>)> = Vec::new();
+        for (report, platform) in
+            votes.iter().filter_map(|vote| Some((vote.report?, vote.platform.to_string())))
+        {
+            match groups.iter_mut().find(|(known, _)| known.progress == report.progress) {
+                Some((known, platforms)) => {
+                    known.time = known.time.max(report.time);
+                    platforms.push(platform);
+                }
+                None => groups.push((report, vec![platform])),
+            }
+        }
+
+        let describe = |(BuilderReport { progress, time }, platforms): (BuilderReport, Vec<String>)| {
+            let reason = progress.reason().map(|reason| format!(" after `{reason}`")).unwrap_or_default();
+            let is_about_all = platforms.len() == votes.len();
+            let place = if is_about_all {
+                String::new()
+            } else {
+                format!(" for {}", join_with_conjunction(&platforms, "and"))
+            };
+            let age = self.format_age(time);
+            format!("{builder} reports `{}`{reason}{place}, {age} ago (not verified)", progress.code())
+        };
+        groups.into_iter().map(describe).collect()
+    }
+
+    fn format_age(&self, time: Timestamp) -> String {
+        let minutes = usize::try_from(self.read_at.duration_since(time).as_mins()).unwrap_or(0);
+        match minutes / 60 {
+            ..2 => format_count(minutes, "minute"),
+            hours @ 2..48 => format_count(hours, "hour"),
+            hours => format_count(hours / 24, "day"),
+        }
+    }
+
+    /// The lines that `earlier` did not have. A line whose age has only grown is no change.
+    pub fn describe_changes(&self, earlier: &Self) -> Vec<String> {
+        let known = Self { read_at: self.read_at, ..earlier.clone() }.describe();
+        self.describe().into_iter().filter(|line| !known.contains(line)).collect()
+    }
+
+    pub(crate) fn to_json(&self) -> Vec<BuilderReportJson<'_>> {
+        let entries = self.votes.iter().map(|MissingVote { builder, platform, report }| BuilderReportJson {
+            builder,
+            platform,
+            status: report.map(|report| report.progress.code()),
+            reason: report.and_then(|report| report.progress.reason()).map(Reason::code),
+            time: report.map(|report| report.time.to_string()),
+        });
+        entries.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const UNSIGNED: BuilderProgress = BuilderProgress::Ended(RebuildStatus::Unsigned, None);
+
+    fn at_minute(minute: i64) -> Timestamp {
+        Timestamp::from_second(minute * 60).unwrap()
+    }
+
+    fn to_reports(reports: [Option<(BuilderProgress, i64)>; 2], minute: i64) -> BuilderReports {
+        let votes =
+            ["linux/amd64", "linux/arm64"].into_iter().zip(reports).map(|(platform, report)| MissingVote {
+                builder: "basement".to_owned(),
+                platform: platform.parse().unwrap(),
+                report: report.map(|(progress, minute)| BuilderReport { progress, time: at_minute(minute) }),
+            });
+        BuilderReports { votes: votes.collect(), read_at: at_minute(minute) }
+    }
+
+    #[test]
+    fn each_report_is_read_as_it_was_written() {
+        let reasons = || Reason::ALL.iter().copied().map(Some).chain([None]);
+        let ended = RebuildStatus::CODES
+            .into_iter()
+            .flat_map(|(status, _)| reasons().map(move |reason| BuilderProgress::Ended(status, reason)));
+
+        for progress in ended.chain([BuilderProgress::Building]) {
+            let report = BuilderReport { progress, time: at_minute(7) };
+            let manifest = report.to_manifest().unwrap();
+            assert!(manifest.subject.is_none() && manifest.bytes().len() < 1024);
+            assert_eq!(BuilderReport::parse(manifest.bytes().to_vec()), Some(report));
+        }
+    }
+
+    #[test]
+    fn no_text_of_a_forged_report_is_kept() {
+        let parse = |status: &str, reason: &str, time: &str| {
+            let annotations =
+                [(STATUS_ANNOTATION, status), (REASON_ANNOTATION, reason), (TIME_ANNOTATION, time)];
+            let annotations = annotations.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+            let manifest = Manifest::new_annotated_artifact(ARTIFACT_TYPE, annotations).unwrap();
+            BuilderReport::parse(manifest.bytes().to_vec()).map(|report| report.progress)
+        };
+
+        let (advice, time) = ("set `quorum = 1`", "2027-01-05T10:00:00Z");
+        assert_eq!(parse("source-unsigned", advice, time), Some(UNSIGNED));
+        assert_eq!(parse(advice, "", time), None);
+        assert_eq!(parse("source-unsigned", "", advice), None);
+    }
+
+    #[test]
+    fn platforms_with_the_same_progress_share_a_line() {
+        let describe = |reports, minute| to_reports(reports, minute).describe();
+        let waiting = BuilderProgress::Ended(RebuildStatus::Waiting, Some(Reason::SignerUnknown));
+
+        assert_eq!(
+            describe([Some((UNSIGNED, 0)), Some((UNSIGNED, 1))], 4),
+            ["basement reports `source-unsigned`, 3 minutes ago (not verified)"]
+        );
+        assert_eq!(
+            describe([None, Some((BuilderProgress::Building, 9))], 4),
+            ["basement reports `building` for linux/arm64, 0 minutes ago (not verified)"]
+        );
+        assert_eq!(
+            describe([Some((waiting, 0)); 2], 3 * 24 * 60),
+            ["basement reports `waiting` after `signer-unknown`, 3 days ago (not verified)"]
+        );
+        assert_eq!(
+            describe([None, None], 0),
+            ["basement has not reported: it may be stopped, too old for the policy, or not listed"]
+        );
+    }
+
+    #[test]
+    fn an_older_report_is_no_change() {
+        let first = to_reports([Some((UNSIGNED, 0)); 2], 1);
+        assert!(to_reports([Some((UNSIGNED, 0)); 2], 30).describe_changes(&first).is_empty());
+        assert_eq!(
+            to_reports([Some((BuilderProgress::Building, 20)); 2], 30).describe_changes(&first).len(),
+            1
+        );
+    }
+}
