@@ -127,10 +127,10 @@ run_group_histories() {
     stage small-world check_all_small_worlds
 }
 
-# Runs tests with each newer Nix, which `rebuild` needs for a vote: run_with_each_newer_nix FILTER…
-run_with_each_newer_nix() {
+# Runs a command with each newer Nix, which `rebuild` needs for a vote: with_each_newer_nix STAGE COMMAND…
+with_each_newer_nix() {
     local peer
-    for peer in stable-nix current-nix; do stage "$group-$peer" with_nix "$peer" run_own_account_tests "$@"; done
+    for peer in stable-nix current-nix; do stage "$1-$peer" with_nix "$peer" "${@:2}"; done
 }
 
 # with_nix PEER COMMAND…
@@ -148,7 +148,8 @@ run_own_account_tests() {
 run_group_peers() {
     prepare_peer_tests
     stage peers run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip installables:: --skip tutorial::
-    run_with_each_newer_nix nix:: nix_caches:: installables:: tutorial::
+    with_each_newer_nix images run_own_account_tests nix:: nix_caches::
+    with_each_newer_nix votes without_root run_own_account_tests installables:: tutorial::
 }
 
 run_group_forge() {
@@ -163,7 +164,7 @@ run_group_dockerfiles() {
         "${flakes[@]/#/--skip=}" "${WITHOUT_ACCOUNTS[@]}"
     stage root-account with_nix current-nix with_root _as_root
     stage other-accounts with_nix current-nix with_root _subordinate_ids
-    run_with_each_newer_nix "${flakes[@]}"
+    with_each_newer_nix flakes without_root run_own_account_tests "${flakes[@]}"
     stage dockerfiles run_peer_tests dockerfiles:: "${WITHOUT_ACCOUNTS[@]}"
     stage runners with_docker_engine runners::
 }

@@ -173,6 +173,24 @@ with_root() {
     run_peer_tests "$1"
 }
 
+# Tests in which Nix builds for a vote. `rebuild` refuses root for that, and the sandbox of Nix needs a real other account:
+# without_root COMMAND…
+without_root() {
+    if ((EUID == 0)); then
+        chmod 755 "$scratch"
+        mkdir -p "$scratch/open"
+        install -d -o 65534 -g 65534 "$scratch/nobody"
+        # The tools are in the home folder of root. Only in this namespace, the empty upper layer opens that folder.
+        cat >"$scratch/nobody-runner" <<RUNNER
+#!/bin/sh
+exec unshare --mount sh -c 'mount -t overlay -o "lowerdir=$scratch/open:\$HOME" home "\$HOME" && HOME="$scratch/nobody" &&
+    exec setpriv --reuid 65534 --regid 65534 --clear-groups "\$@"' sh "\$@"
+RUNNER
+        set_runner "$scratch/nobody-runner"
+    fi
+    "$@"
+}
+
 # Tests in a complete cluster: with_cluster FILTER
 with_cluster() {
     local obstacle

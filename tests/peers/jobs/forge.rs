@@ -285,7 +285,7 @@ impl<'a> ForgeProject<'a> {
     /// Creates the branch `hotfix` at 1.0.0. The owner of the second builder adds it to the check of the source.
     fn start_hotfix_branch(&mut self) {
         self.git(&["checkout", "--quiet", "-b", "hotfix", "v1.0.0"]);
-        self.advice = replace_printed(&self.advice, "--on-branch main", "--on-branch main,hotfix");
+        self.advice = replace_printed(&self.advice, " --source ", " --on-branch main,hotfix --source ");
     }
 
     /// Pushes a git tag that starts no workflow, and runs the line that `init` printed for the bot.
