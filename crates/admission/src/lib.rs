@@ -29,6 +29,7 @@ pub mod syslog;
 mod trusted_roots;
 mod tuf_archive;
 pub mod twins;
+mod unwritten_dissents;
 mod used_images;
 mod vote_cache;
 pub mod vote_folder;

@@ -45,6 +45,11 @@ impl AdmissionRules {
         self.cluster.as_ref()?.project_name()
     }
 
+    /// The number of projects in the cluster.
+    pub(super) fn count_projects(&self) -> usize {
+        self.cluster.as_ref().map_or(0, |cluster| cluster.projects().as_slice().len())
+    }
+
     /// Fails if these rules cannot verify the votes on the images of `repository`, so that a dissent would look invalid.
     ///
     /// The error has no cause, because the outage of a trusted root is no outage of a registry.

@@ -16,6 +16,8 @@ use serde::{Deserialize, Serialize};
 
 /// An archive has at most this many repositories. Those with the oldest fetch are dropped.
 const MAX_REPOSITORIES: usize = 16;
+/// The limit for the JSON of an archive. Its entry in the Kubernetes API is then below 1 MiB, whatever the files contain.
+const MAX_BYTES: usize = 960 << 10;
 /// The cache of a repository has files at most this many folders deep.
 const MAX_DEPTH: usize = 2;
 
@@ -70,9 +72,19 @@ impl TufCacheArchive {
             }
         }
 
-        let mut newest: Vec<_> = repositories.into_iter().collect();
-        newest.sort_by_key(|(_, repository)| std::cmp::Reverse(repository.fetched));
-        Self { repositories: newest.into_iter().take(MAX_REPOSITORIES).collect() }
+        // A repository that exceeds its share only gets the space that the others leave (invariant 53).
+        let mut ranked: Vec<_> =
+            repositories.into_iter().map(|entry| (count_json_bytes(&entry), entry)).collect();
+        ranked.sort_by_key(|(bytes, (_, repository))| {
+            (*bytes > MAX_BYTES / MAX_REPOSITORIES, std::cmp::Reverse(repository.fetched))
+        });
+
+        let mut free_bytes = MAX_BYTES;
+        let fitting = ranked.into_iter().filter_map(|(bytes, entry)| {
+            free_bytes = free_bytes.checked_sub(bytes)?;
+            Some(entry)
+        });
+        Self { repositories: fitting.take(MAX_REPOSITORIES).collect() }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -100,6 +112,10 @@ impl CachedTufRepository {
         }
         Ok(())
     }
+}
+
+fn count_json_bytes(entry: &(String, CachedTufRepository)) -> usize {
+    serde_json::to_vec(entry).map_or(usize::MAX, |json| json.len())
 }
 
 fn read_fetch_time(repository: &Path) -> Option<i64> {
@@ -144,6 +160,28 @@ mod tests {
                 expected
             );
         }
+    }
+
+    #[test]
+    fn a_large_repository_displaces_no_other() {
+        let list_copied = |sizes: &[usize]| {
+            let repositories = sizes.iter().zip(0..).map(|(kib, fetched)| {
+                let files = [("root.json".to_owned(), "A".repeat(kib << 10))].into();
+                (format!("{fetched:02}"), CachedTufRepository { fetched, files })
+            });
+            let own = TufCacheArchive { repositories: repositories.collect() };
+            TufCacheArchive::default()
+                .merged_with(&own)
+                .repositories
+                .into_values()
+                .map(|one| one.fetched)
+                .collect::<Vec<_>>()
+        };
+
+        assert_eq!(list_copied(&[40, 2_000]), [0]);
+        assert_eq!(list_copied(&[40, 950]), [0]);
+        assert_eq!(list_copied(&[40, 500]), [0, 1]);
+        assert_eq!(list_copied(&[&[59; 16][..], &[61]].concat()), Vec::from_iter(0..16));
     }
 
     #[test]

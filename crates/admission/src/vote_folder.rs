@@ -15,6 +15,7 @@ use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 use tokio::sync::Notify;
 
 use super::retention::{RankedEntries, RetentionFacts, RetentionLimits};
+use super::unwritten_dissents::UnwrittenDissents;
 
 /// The suffix of a file name. Before it is the digest of the image's reference.
 const VOTES_SUFFIX: &str = ".kept";
@@ -30,6 +31,7 @@ pub struct VoteFolder {
     index: Mutex<VoteFolderIndex>,
     /// Locked while votes are added to a file, so that none is lost between reading and writing.
     write_lock: Mutex<()>,
+    unwritten: Mutex<UnwrittenDissents>,
     /// Notified after each change of a file.
     pub(super) changed: Notify,
 }
@@ -194,6 +196,7 @@ impl VoteFolder {
             path: path.to_owned(),
             index: Mutex::new(index),
             write_lock: Mutex::default(),
+            unwritten: Mutex::default(),
             changed: Notify::new(),
         })
     }
@@ -331,6 +334,7 @@ impl VoteFolder {
         if let Some(known) = known
             && !has_new_dissent
             && before.as_ref().is_some_and(is_unchanged)
+            && lock(&self.unwritten).find(key).is_none()
         {
             return Ok(VoteFileRevision { number: known.revision, bundles });
         }
@@ -343,22 +347,40 @@ impl VoteFolder {
         } else {
             files::replace_atomically(&path, |file| file.write_all(&bytes))
         };
-        written.map_err(|error| files::blame_folder(not_stored(), error, &self.path, "`--keep`"))?;
-
-        if has_new_dissent {
-            // Without this file, the image only loses its priority after a restart.
-            let _ = fs::write(self.path.join(vote_file_name(key, DISSENT_SUFFIX)), b"");
+        let file_bytes = bytes.len();
+        let is_disputed = has_dissent || known.is_some_and(|known| known.has_dissent);
+        match written.map_err(|error| files::blame_folder(not_stored(), error, &self.path, "`--keep`")) {
+            Ok(()) => self.mark_as_written(key, is_disputed),
+            Err(error) if is_disputed => {
+                if has_new_dissent {
+                    // After a restart, the earlier votes would approve the image.
+                    let _ = fs::remove_file(&path);
+                }
+                lock(&self.unwritten).hold(key, bytes, error)?;
+            }
+            Err(error) => return Err(error),
         }
 
         let mut index = self.lock_index();
-        let number = index.record_change(
-            &merged.header,
-            &VoteFileChange { bytes: bytes.len(), has_dissent, has_new_parts },
-        );
+        let number = index
+            .record_change(&merged.header, &VoteFileChange { bytes: file_bytes, has_dissent, has_new_parts });
         self.shrink_to_size_limit(&mut index);
 
         self.changed.notify_one();
         Ok(VoteFileRevision { number, bundles })
+    }
+
+    fn mark_as_written(&self, key: Digest, is_disputed: bool) {
+        lock(&self.unwritten).remove(key);
+        if is_disputed {
+            // Without this file, the image only loses its priority after a restart.
+            let _ = fs::write(self.path.join(vote_file_name(key, DISSENT_SUFFIX)), b"");
+        }
+    }
+
+    /// Why a dissent is only in memory, if that was not reported yet.
+    pub(super) fn take_write_error(&self) -> Option<Error> {
+        lock(&self.unwritten).take_error()
     }
 
     /// If the folder is too large, frees a hundredth of it, so that not each write has to sort all images.
@@ -368,6 +390,7 @@ impl VoteFolder {
         }
 
         for key in index.shrink_to(MAX_FOLDER_BYTES - MAX_FOLDER_BYTES / 100) {
+            lock(&self.unwritten).remove(key);
             for suffix in [VOTES_SUFFIX, DISSENT_SUFFIX] {
                 let _ = fs::remove_file(self.path.join(vote_file_name(key, suffix)));
             }
@@ -375,7 +398,8 @@ impl VoteFolder {
     }
 
     fn read_vote_file(&self, key: Digest) -> std::io::Result<Option<KeptVotes>> {
-        match files::read_file(&self.path.join(vote_file_name(key, VOTES_SUFFIX))) {
+        let held = lock(&self.unwritten).find(key).map(<[u8]>::to_vec);
+        match held.map_or_else(|| files::read_file(&self.path.join(vote_file_name(key, VOTES_SUFFIX))), Ok) {
             Ok(bytes) => {
                 Ok(KeptVotes::parse(&bytes).ok().filter(|kept| hash_reference(&kept.header.image()) == key))
             }

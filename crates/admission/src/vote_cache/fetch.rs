@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -20,12 +21,11 @@ use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Reference, Repository, media_type};
 use quorate_verify::policy::VerdictPurpose;
 
-use super::follow_up_queue::MAX_FOLLOW_UP_READS;
 use super::memory::{
     CacheFreshness, CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration, VoteSource,
 };
 use super::outage_rule::NameKind;
-use super::read_turns::{MAX_CONCURRENT_READS, ReadTurn};
+use super::read_turns::ReadTurn;
 use super::registry_state::is_access_failure;
 use super::{PROBE_TIMEOUT, READ_TIMEOUT, VoteCache};
 use crate::kept_proofs;
@@ -63,8 +63,18 @@ impl VoteCache {
             let client = self.client(generation, READ_TIMEOUT).with_mirror_time_limit();
             if self.classify_name(name) == NameKind::Kept { client.with_quick_retries() } else { client }
         };
-        let registry = new_client().with_memory_share(MAX_CONCURRENT_READS + MAX_FOLLOW_UP_READS);
+        let read = |registry| self.fetch_unless_fresh(registry, generation, name, turn).boxed();
+        self.read_within_memory(&generation.rules, &name.reference.repository, turn, new_client, read).await
+    }
 
+    /// Reads the image that `name` leads to. For a new tag of an image in memory, the index is enough.
+    async fn fetch_unless_fresh(
+        &self,
+        registry: Registry,
+        generation: &RulesGeneration,
+        name: &ImageName,
+        turn: Option<&ReadTurn>,
+    ) -> Result<ReadOutcome, Error> {
         // The manifest of a new tag is probably new too, so a HEAD request would only add a round trip.
         let mut image = name.reference.clone();
         if self.folder.find_tag_digest(&image).is_some() {
@@ -74,27 +84,7 @@ impl VoteCache {
             }
         }
 
-        let result = self.fetch_unless_fresh(&registry, generation, name, &image, turn).await;
-        if result.is_ok() || !registry.is_over_memory_limit() {
-            return result;
-        }
-
-        // An image with many votes gets the whole limit of `verify`, but only one image at a time.
-        let state = self.state_of(&generation.rules, &image.repository);
-        let _turn = state.large_read.lock().await;
-        self.fetch_unless_fresh(&new_client(), generation, name, &image, turn).await
-    }
-
-    /// Reads `image`, which `name` leads to. For a new tag of an image in memory, the index is enough.
-    async fn fetch_unless_fresh(
-        &self,
-        registry: &Registry,
-        generation: &RulesGeneration,
-        name: &ImageName,
-        image: &Reference,
-        turn: Option<&ReadTurn>,
-    ) -> Result<ReadOutcome, Error> {
-        let (registry, index) = self.fetch_index(registry, &generation.rules, image, turn).await?;
+        let (registry, index) = self.fetch_index(&registry, &generation.rules, &image, turn).await?;
         let image = image.repository.at_digest(index.digest);
         if let Some(known) = self.find_known_outcome(generation, &image, name) {
             return Ok(known);
@@ -108,12 +98,23 @@ impl VoteCache {
     /// Reads an image, even if it is in memory.
     pub(super) async fn fetch_for_refresh(
         &self,
-        registry: &Registry,
+        generation: &RulesGeneration,
+        name: &ImageName,
+        time_limit: Duration,
+    ) -> Result<ReadOutcome, Error> {
+        let new_client = || self.client(generation, time_limit);
+        let read = |registry| self.fetch_again(registry, generation, name).boxed();
+        self.read_within_memory(&generation.rules, &name.reference.repository, None, new_client, read).await
+    }
+
+    async fn fetch_again(
+        &self,
+        registry: Registry,
         generation: &RulesGeneration,
         name: &ImageName,
     ) -> Result<ReadOutcome, Error> {
         let image = match name.resolved_tag() {
-            Some(_) => self.fetch_tag(registry, &name.reference, None).await?,
+            Some(_) => self.fetch_tag(&registry, &name.reference, None).await?,
             None => name.reference.clone(),
         };
 

@@ -208,8 +208,8 @@ impl RulesGeneration {
     }
 
     fn with_logs(rules: Arc<AdmissionRules>, logs: Arc<ReleaseLogCache>) -> Arc<Self> {
-        let project_count = rules.cluster.as_ref().map_or(0, |cluster| cluster.projects().as_slice().len());
-        let max_bytes = MAX_CACHED_BYTES.min(MAX_CACHED_BYTES_OF_ALL_PROJECTS / project_count.max(1));
+        let max_bytes =
+            MAX_CACHED_BYTES.min(MAX_CACHED_BYTES_OF_ALL_PROJECTS / rules.count_projects().max(1));
         Arc::new(Self {
             rules,
             memory: Mutex::new(ImageMemory { max_bytes, ..ImageMemory::default() }),

@@ -19,6 +19,7 @@ mod kept;
 mod log_cache;
 mod memory;
 mod outage_rule;
+mod read_memory;
 mod read_turns;
 mod reads;
 mod registry_state;
@@ -41,6 +42,7 @@ pub(super) use self::log_cache::LogCacheLimits;
 use self::memory::CacheFreshness;
 pub(super) use self::memory::{CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration};
 pub(super) use self::outage_rule::NameKind;
+use self::read_memory::LargeReads;
 pub(super) use self::registry_state::is_access_failure;
 use self::registry_state::{Outage, RegistryState};
 use super::requester::Requester;
@@ -78,6 +80,7 @@ pub(super) struct VoteCache {
     registry: RwLock<Registry>,
     /// Only registries of the policies are read.
     registry_states: Mutex<HashMap<ProjectRegistry, Arc<RegistryState>>>,
+    large_reads: LargeReads,
     known_manifests: ContentStore,
     pub(super) folder: Arc<VoteFolder>,
     /// Why votes could not be kept, if that was not reported yet.
@@ -93,6 +96,7 @@ impl VoteCache {
         Arc::new(Self {
             registry: RwLock::new(registry),
             registry_states: Mutex::default(),
+            large_reads: LargeReads::default(),
             known_manifests: ContentStore::for_service(),
             folder: Arc::new(folder),
             storage_error: Mutex::default(),
@@ -105,6 +109,7 @@ impl VoteCache {
     pub(super) fn client(&self, generation: &RulesGeneration, time_limit: Duration) -> Registry {
         lock_for_reading(&self.registry)
             .with_deadline(time_limit)
+            .with_own_queues()
             .with_mirrors(generation.rules.cluster.as_ref())
             .with_silent_registries(&generation.silent_registries)
     }
@@ -117,7 +122,7 @@ impl VoteCache {
 
     /// Why votes could not be kept since the last call.
     pub(super) fn take_storage_error(&self) -> Option<Error> {
-        lock(&self.storage_error).take()
+        lock(&self.storage_error).take().or_else(|| self.folder.take_write_error())
     }
 
     /// Reports that votes could not be kept. They count all the same until they leave the memory.
@@ -243,8 +248,7 @@ impl VoteCache {
         name: &ImageName,
         time_limit: Duration,
     ) -> Result<ReadOutcome, Arc<Error>> {
-        let registry = self.client(generation, time_limit);
-        let fetch = self.fetch_for_refresh(&registry, generation, name).boxed();
+        let fetch = self.fetch_for_refresh(generation, name, time_limit).boxed();
         self.record_read(&generation.rules, name, fetch).await
     }
 

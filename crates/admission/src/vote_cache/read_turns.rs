@@ -3,11 +3,13 @@
 //! The author of a Pod can make up any number of new names, and some may hang. So kept names have their own queues, and
 //! turns that no new name can take.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use quorate_system::clock;
 use quorate_system::sync::lock;
+use quorate_types::oci::image_name::ImageName;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::outage_rule::{NameKind, RegistryReads};
@@ -33,30 +35,33 @@ pub(super) struct ReadTurns {
 
 #[derive(Default)]
 struct ReadTimes {
-    running: Vec<RunningRead>,
+    /// By the number of their turn.
+    running: BTreeMap<u64, RunningRead>,
+    last_number: u64,
     /// The end and the duration of the last read that could hold up a kept name, and was slow for any caller.
     last_slow_read: Option<(Instant, Duration)>,
     /// The end of the last read that could hold up a kept name, and in which a registry has failed.
     last_failed_read: Option<Instant>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
 struct RunningRead {
+    name: Option<ImageName>,
     kind: NameKind,
     is_follow_up: bool,
-    start: Instant,
+    /// Since when the read has only waited for registries. `None` while it waits for memory.
+    start: Option<Instant>,
 }
 
 impl RunningRead {
     /// Whether the read has a turn that requests for this kind of name wait for.
-    fn holds_up(self, kind: NameKind) -> bool {
+    fn holds_up(&self, kind: NameKind) -> bool {
         self.kind == kind && !self.is_follow_up
     }
 }
 
 /// Permission to read an image. Dropping it lets the next read begin.
 pub(super) struct ReadTurn {
-    read: RunningRead,
+    number: u64,
     times: Arc<Mutex<ReadTimes>>,
     _permits: Vec<OwnedSemaphorePermit>,
 }
@@ -64,8 +69,27 @@ pub(super) struct ReadTurn {
 impl ReadTurn {
     /// Records that a registry has failed during this read, even if another one has supplied the image.
     pub(super) fn record_access_failure(&self) {
-        if self.read.holds_up(NameKind::Kept) {
-            lock(&self.times).last_failed_read = Some(clock::monotonic_now());
+        let mut times = lock(&self.times);
+        if times.running.get(&self.number).is_some_and(|read| read.holds_up(NameKind::Kept)) {
+            times.last_failed_read = Some(clock::monotonic_now());
+        }
+    }
+
+    pub(super) fn set_name(&self, name: &ImageName) {
+        self.update(|read| read.name = Some(name.clone()));
+    }
+
+    /// Waits in a queue of the webhook. That time shows nothing about the registry, so the read begins again afterwards.
+    pub(super) async fn pause_during<T>(&self, wait: impl Future<Output = T>) -> T {
+        self.update(|read| read.start = None);
+        let result = wait.await;
+        self.update(|read| read.start = Some(clock::monotonic_now()));
+        result
+    }
+
+    fn update(&self, change: impl FnOnce(&mut RunningRead)) {
+        if let Some(read) = lock(&self.times).running.get_mut(&self.number) {
+            change(read);
         }
     }
 }
@@ -73,12 +97,10 @@ impl ReadTurn {
 impl Drop for ReadTurn {
     fn drop(&mut self) {
         let mut times = lock(&self.times);
-        if let Some(position) = times.running.iter().position(|other| *other == self.read) {
-            times.running.swap_remove(position);
-        }
+        let read = times.running.remove(&self.number).filter(|read| read.holds_up(NameKind::Kept));
 
-        let duration = clock::age_of(self.read.start);
-        if self.read.holds_up(NameKind::Kept) && duration >= DOWN_AFTER_FOR_GATEKEEPER {
+        let duration = read.and_then(|read| read.start).map(clock::age_of);
+        if let Some(duration) = duration.filter(|duration| *duration >= DOWN_AFTER_FOR_GATEKEEPER) {
             times.last_slow_read = Some((clock::monotonic_now(), duration));
         }
     }
@@ -119,7 +141,7 @@ impl ReadTurns {
     /// A turn for a read for which no request waits. Such a read never queues.
     pub(super) fn try_background_turn(&self, kind: NameKind) -> Option<ReadTurn> {
         let mut times = lock(&self.times);
-        if times.running.iter().filter(|read| read.holds_up(kind)).count() >= MAX_BACKGROUND_READS {
+        if times.running.values().filter(|read| read.holds_up(kind)).count() >= MAX_BACKGROUND_READS {
             return None;
         }
 
@@ -139,19 +161,36 @@ impl ReadTurns {
         is_follow_up: bool,
         permits: Vec<OwnedSemaphorePermit>,
     ) -> ReadTurn {
-        let read = RunningRead { kind, is_follow_up, start: clock::monotonic_now() };
-        times.running.push(read);
-        ReadTurn { read, times: self.times.clone(), _permits: permits }
+        times.last_number += 1;
+        let read = RunningRead { name: None, kind, is_follow_up, start: Some(clock::monotonic_now()) };
+        times.running.insert(times.last_number, read);
+        ReadTurn { number: times.last_number, times: self.times.clone(), _permits: permits }
+    }
+
+    /// Since when a read of `name` has waited for registries. `None` if none does.
+    pub(super) fn find_read_start(&self, name: &ImageName) -> Option<Instant> {
+        let times = lock(&self.times);
+        times
+            .running
+            .values()
+            .filter(|read| read.name.as_ref() == Some(name))
+            .filter_map(|read| read.start)
+            .min()
     }
 
     /// The reads for a request that has waited `since` this time. `last_answer` is the time of the registry's last status.
     pub(super) fn measure_reads(&self, since: Instant, last_answer: Option<Instant>) -> RegistryReads {
         let times = lock(&self.times);
         let find_longest = |is_relevant: &dyn Fn(&RunningRead) -> bool| {
-            times.running.iter().filter(|read| is_relevant(read)).map(|read| clock::age_of(read.start)).max()
+            times
+                .running
+                .values()
+                .filter(|read| is_relevant(read))
+                .filter_map(|read| read.start)
+                .min()
+                .map(clock::age_of)
         };
-        let find_unanswered =
-            |kind| find_longest(&|read| read.kind == kind && Some(read.start) > last_answer);
+        let find_unanswered = |kind| find_longest(&|read| read.kind == kind && read.start > last_answer);
         let ended = times.last_slow_read.filter(|(end, _)| *end >= since).map(|(_, duration)| duration);
 
         RegistryReads {

@@ -35,25 +35,27 @@ impl VoteCache {
         }
 
         let since = clock::monotonic_now();
-        let read_start = loop {
+        loop {
             let read = self.join_or_start_read(generation, name, requester.namespace);
-            let Ok(read) = timeout_at(requester.deadline, read).await else { break None };
+            let Ok(read) = timeout_at(requester.deadline, read).await else { break };
             match read.wait_until(requester.deadline).await {
                 // Votes of another replica arrived during the read.
                 Some(Ok(ReadOutcome::Votes(image))) if !self.has_all_kept_votes(&image) => {}
                 Some(result) => return result,
-                None => break Some(read.start_time),
+                None => break,
             }
-        };
+        }
 
         let repository = &name.reference.repository;
         let mirror = self.client(generation, READ_TIMEOUT).find_mirror(repository);
         let kind = self.classify_name(name);
         let down_after = requester.caller.down_after(mirror.is_some());
+        let state = self.state_of(&generation.rules, repository);
+        let read_start = state.turns.find_read_start(name);
         let wait = UnansweredWait { name, kind, mirror, since, read_start, down_after };
 
         let last_answer = self.find_last_answer(&generation.rules, repository);
-        Err(self.state_of(&generation.rules, repository).record_timeout(&wait, last_answer))
+        Err(state.record_timeout(&wait, last_answer))
     }
 
     /// The read of an image that is under way, or that any request starts first.
@@ -147,6 +149,7 @@ impl VoteCache {
             return read;
         }
 
+        turn.set_name(name);
         let task = self.clone().read_into_memory(generation.clone(), name.clone(), turn);
         let read = SharedRead::start(task, || Error::undecided("reading the registry was interrupted"));
         memory.insert_pending_read(name, &read);

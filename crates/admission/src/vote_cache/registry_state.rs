@@ -28,7 +28,7 @@ const MAX_FAILED_REPOSITORIES: usize = 256;
 pub(super) struct RegistryState {
     pub(super) turns: ReadTurns,
     pub(super) follow_ups: Mutex<FollowUpQueue>,
-    /// Held while an image is read that exceeds its share of the memory.
+    /// Held for the project's image that exceeds its share of the memory.
     pub(super) large_read: tokio::sync::Mutex<()>,
     /// The repositories whose last read has failed. The first is probed next.
     failures: Mutex<VecDeque<RepositoryFailure>>,
@@ -41,7 +41,7 @@ pub(super) struct UnansweredWait<'a> {
     pub(super) mirror: Option<Repository>,
     /// When the request began to wait.
     pub(super) since: Instant,
-    /// When the read of this name began, perhaps for an earlier request. `None` if it has had no turn.
+    /// When the read of this name began, perhaps for an earlier request. `None` if it waits for a turn.
     pub(super) read_start: Option<Instant>,
     pub(super) down_after: Duration,
 }

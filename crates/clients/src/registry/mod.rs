@@ -32,7 +32,7 @@
 //!   response, error_document, absence      whether a response means found, absent or unknown
 //!   host, auth, realm, token_scopes        authentication, with logins of `crate::credentials`
 //!   patience, late_content, write_record   how long a busy or late registry is waited for
-//!   concurrency, pull_limit                how many requests run at a time, and Docker Hub's limit on pulls
+//!   queues, concurrency, pull_limit        how many requests run at a time, and Docker Hub's limit on pulls
 //!   mirrors                                the mirrors of a cluster and their origins
 //!   silence, request_limit                 when a registry counts as down
 //! ```
@@ -76,11 +76,11 @@ use reqwest::Method;
 pub use run_error::{
     are_pulls_reserved, find_retry_after, is_denied, is_registry_limit_error, is_unknown_content,
 };
-use tokio::sync::Semaphore;
 pub use transport::concurrency::MAX_BLOBS_IN_PROGRESS;
 use transport::concurrency::RequestQueue;
 pub use transport::host::Access;
 use transport::host::RegistryHost;
+use transport::queues::OwnQueues;
 pub use transport::request::BodySink;
 pub use transport::silence::{SILENT_AFTER, SilentRegistries};
 pub use votes::bundles::{CollectedBundles, SkippedManifest, UnlistedVotes, VoteSearch};
@@ -132,6 +132,7 @@ pub struct Registry {
     http: HttpClient,
     shared: Arc<SharedRegistryState>,
     memory: Arc<MemoryBudget>,
+    own_queues: Option<Arc<OwnQueues>>,
     stored: Option<stored_content::StoredContent>,
     mirrors: Option<Arc<RegistryMirrors>>,
     /// Set if a mirror has one time limit for all reads of this client. It has the start of the first read.
@@ -151,8 +152,6 @@ struct SharedRegistryState {
     credentials: Credentials,
     token_realms: Vec<String>,
     hosts: Mutex<HashMap<String, Arc<RegistryHost>>>,
-    /// Limits the memory for response bodies. One permit is 1 MiB.
-    body_memory: Semaphore,
     /// The uploads and copies of blobs, to all registries and layouts.
     transfers: RequestQueue,
 }
@@ -180,12 +179,10 @@ impl Registry {
 
     /// A client for registries that uses the connections and the deadline of `http`.
     pub fn with_client(http: HttpClient, credentials: Credentials, token_realms: Vec<String>) -> Self {
-        let memory = Semaphore::new(transport::send::BODY_MEMORY_MIB);
         let shared = Arc::new(SharedRegistryState {
             credentials,
             token_realms,
             hosts: Mutex::default(),
-            body_memory: memory,
             transfers: RequestQueue::for_transfers(),
         });
 
@@ -193,6 +190,7 @@ impl Registry {
             http,
             shared,
             memory: MemoryBudget::with_limit(MAX_BYTES_IN_MEMORY),
+            own_queues: None,
             stored: None,
             mirrors: None,
             first_mirror_read: None,
@@ -270,8 +268,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Counts the registries of a policy and of further repositories, for a run that may come to each of them. Otherwise, a
-    /// login without a host would go to the first one.
+    /// Counts the registries of a policy and of further repositories, with their mirrors, for a run that may come to each of
+    /// them. Otherwise, a login without a host would go to the first one.
     pub fn announce_registries<'a>(
         &self,
         policy: &Policy,
@@ -281,14 +279,21 @@ impl Registry {
         let of_rules =
             rules.filter_map(|rule| rule.repository().trim_end_matches("/*").parse::<Repository>().ok());
         for repository in of_rules.chain(further.into_iter().cloned()) {
-            // The first request reports an invalid host.
-            let _ = self.host_for(&repository);
+            for repository in self.find_mirror(&repository).iter().chain([&repository]) {
+                // The first request reports an invalid host.
+                let _ = self.host_for(repository);
+            }
         }
     }
 
     /// Whether the user has named a login, but not its registry.
     pub fn has_login_without_host(&self) -> bool {
         self.shared.credentials.has_source_without_host()
+    }
+
+    /// Whether such a login goes to no registry, because this run has several.
+    pub fn withholds_login_without_host(&self) -> bool {
+        self.has_login_without_host() && lock(&self.shared.hosts).len() > 1
     }
 
     /// Begins the login to a registry in the background, so that a later request need not wait for it. That request also

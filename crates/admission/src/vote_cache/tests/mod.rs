@@ -521,6 +521,29 @@ async fn a_dissent_of_a_refresh_counts_although_it_cannot_be_written() {
 }
 
 #[tokio::test]
+async fn a_dissent_that_cannot_be_written_outlives_a_reload_until_the_disk_takes_it() {
+    let fixture = VotedImageFixture::start().await;
+    let cache = fixture.open_cache();
+    let reload = || fixture.generation_with(&[0, 1, 2]);
+    assert_eq!(fixture.decide(&cache, &reload()).await.unwrap(), Approved);
+
+    fixture.attach_vote(2, 2).await;
+    std::fs::remove_dir_all(fixture.folder.path()).unwrap();
+    assert_eq!(fixture.decide(&cache, &reload()).await.unwrap(), Refused);
+    assert!(cache.take_storage_error().is_some());
+
+    fixture.registry.add_fault(Fault::status(403));
+    assert_eq!(fixture.decide(&cache, &reload()).await.unwrap(), RefusedInOutage);
+    finish_follow_ups(&cache).await;
+
+    fixture.registry.clear_faults();
+    std::fs::create_dir(fixture.folder.path()).unwrap();
+    assert_eq!(fixture.decide(&cache, &reload()).await.unwrap(), Refused);
+    fixture.registry.add_fault(Fault::status(403));
+    assert_eq!(fixture.decide(&fixture.open_cache(), &reload()).await.unwrap(), RefusedInOutage);
+}
+
+#[tokio::test]
 async fn repeated_votes_of_a_builder_do_not_crowd_out_its_other_results() {
     let fixture = VotedImageFixture::start().await;
     let rules = fixture.generation_with(&[0, 1, 2]);

@@ -73,6 +73,56 @@ async fn a_vote_repository_that_hangs_takes_no_turn_of_another_project() {
     assert_eq!(answer, AdmissionDecision::Met(searches[0].digest()));
 }
 
+/// Attaches junk that exceeds the share of a read.
+async fn attach_large_junk(fixture: &VotedImageFixture) {
+    let client = Registry::new(RegistryClientOptions::default()).unwrap();
+    let pieces = [b'0', b'1'].map(|byte| vec![byte; 800_000]);
+    for piece in &pieces {
+        let slot = "junk".parse().unwrap();
+        let annotations = annotate_bundle(BUILD_V1, None);
+        client
+            .attach_bundle(true, &fixture.image.repository, &fixture.child, &slot, piece, annotations)
+            .await
+            .unwrap();
+    }
+}
+
+#[tokio::test]
+async fn the_wait_for_the_large_read_of_another_project_is_no_outage() {
+    let shop = VotedImageFixture::start().await;
+    let search = shop.add_release("acme/search/one", "one").await;
+    let small = shop.add_release("acme/search/small", "small").await;
+    attach_large_junk(&search).await;
+    attach_large_junk(&shop).await;
+    let rules = create_rules(&shop, |_| {});
+    let answer = start_pod(&start_guard(&shop, &rules), &shop.image.to_string(), READ_TIMEOUT).await;
+    assert_eq!(answer, AdmissionDecision::Met(shop.digest()));
+
+    // The first read of the supplier's image exceeds its share, and the second one hangs.
+    shop.attach_vote(2, 2).await;
+    let guard = start_guard(&shop, &rules);
+    let gate = Gate::default();
+    shop.registry.add_fault(gate.fault().path("/acme/search/one/referrers/").skip(1));
+    while !gate.is_reached() {
+        start_pod(&guard, &search.image.to_string(), Duration::from_millis(20)).await;
+    }
+
+    let state = guard.votes.state_of(rules.find(Some("shop")).unwrap(), &shop.image.repository);
+    while state.large_read.try_lock().is_ok() {
+        start_pod(&guard, &shop.image.to_string(), Duration::from_millis(20)).await;
+    }
+    skip_time(Duration::from_secs(10));
+    let answer = start_pod(&guard, &shop.image.to_string(), Duration::from_millis(20)).await;
+    assert!(matches!(answer, AdmissionDecision::Undecided(_)), "{answer:?}");
+
+    let answer = start_pod(&guard, &small.image.to_string(), READ_TIMEOUT).await;
+    assert_eq!(answer, AdmissionDecision::Met(small.digest()));
+
+    gate.open();
+    let answer = start_pod(&guard, &shop.image.to_string(), READ_TIMEOUT).await;
+    assert_eq!(answer, AdmissionDecision::Refused(shop.digest()));
+}
+
 #[tokio::test]
 async fn a_project_keeps_its_memory_and_its_logs_whatever_its_neighbour_changes() {
     let shop = VotedImageFixture::start().await;

@@ -150,7 +150,8 @@ impl Registry {
     ) -> Result<(), RegistryError> {
         let Reference { repository, target: TagOrDigest::Tag(tag) } = reference else { return Ok(()) };
         let host = self.host_for(repository)?;
-        let mut checked = host.checked_tags.lock().await;
+        let queues = self.queues_for(&host);
+        let mut checked = queues.checked_tags.lock().await;
 
         let is_current =
             |list: &CheckedTagList| list.repository == *repository && list.requested_at >= asked_at;

@@ -74,8 +74,8 @@ impl Registry {
     }
 
     /// Removes a token that the registry has rejected.
-    pub(super) async fn forget_token(&self, host: &RegistryHost, token: &Secret) {
-        host.tokens.lock().await.retain(|t| t.value != *token);
+    pub(super) fn forget_token(host: &RegistryHost, token: &Secret) {
+        lock(&host.tokens).retain(|t| t.value != *token);
     }
 
     /// Describes the credentials that were used, for an error after a 401 or 403.
@@ -146,11 +146,12 @@ impl Registry {
         service: Option<&str>,
     ) -> Result<Secret, RegistryError> {
         let found = self.find_login(host, path).await;
-        let mut tokens = host.tokens.lock().await;
+        let queues = self.queues_for(host);
+        let _turn = queues.token_request.lock().await;
         let now = Instant::now();
-        tokens.retain(|token| token.renew_at > now);
+        lock(&host.tokens).retain(|token| token.renew_at > now);
         let mut read_actions = lock(&host.read_actions).clone();
-        if let Some(token) = tokens.iter().find(|token| {
+        if let Some(token) = lock(&host.tokens).iter().find(|token| {
             token.login_key == found.key
                 && token.grants.get(path).is_some_and(|held| *held >= access)
                 && token.read_actions.get(path) == read_actions.get(path)
@@ -163,7 +164,8 @@ impl Registry {
 
         // Each further repository in this token saves a request later.
         let mut grants = required_grants.clone();
-        for (other, access) in order_scopes(host.needed_access(), path, &tokens) {
+        let other_scopes = order_scopes(host.needed_access(), path, &lock(&host.tokens));
+        for (other, access) in other_scopes {
             if !has_room_for(&grants, &other) {
                 break;
             }
@@ -192,7 +194,7 @@ impl Registry {
         // Renew the token a little before it expires.
         let margin = (lifetime / 10).min(Duration::from_secs(10));
         let renew_at = now + lifetime.saturating_sub(margin);
-        tokens.push(BearerToken {
+        lock(&host.tokens).push(BearerToken {
             value: value.clone(),
             login_key: found.key.clone(),
             grants,

@@ -7,11 +7,12 @@ use std::time::Instant;
 
 use quorate_system::sync::lock;
 use quorate_types::auth_challenge::{AuthChallenge, find_read_actions};
+use quorate_types::limits::MAX_BYTES_IN_MEMORY;
 use quorate_types::oci::{Digest, Repository, Tag};
 use reqwest::header::{HeaderMap, WWW_AUTHENTICATE};
 use url::Url;
 
-use super::concurrency::RequestQueue;
+use super::queues::HostQueues;
 use crate::credentials::{LoginCache, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
 use crate::registry::error::RegistryError;
@@ -87,8 +88,7 @@ pub(in crate::registry) struct RegistryHost {
     /// The base URL of the API.
     pub(in crate::registry) api_url: Url,
     pub(super) route: ConnectionRoute,
-    /// Locked by the first request, until it is known whether the registry requires authentication.
-    pub(in crate::registry) first_request: tokio::sync::Mutex<()>,
+    pub(super) shared_queues: Arc<HostQueues>,
     authentication: Mutex<Option<Authentication>>,
     /// Whether the last response of the registry came over HTTP/2.
     pub(super) uses_http2: AtomicBool,
@@ -100,17 +100,12 @@ pub(in crate::registry) struct RegistryHost {
     pub(super) last_progress: Mutex<Instant>,
     /// Later runs share this knowledge.
     pub(in crate::registry) head_reliability: Arc<Mutex<HeadReliability>>,
-    /// The HEAD requests, and the downloads of layers.
-    pub(in crate::registry) reads: RequestQueue,
-    /// Locked during a token request, so that concurrent requests share one token.
-    pub(in crate::registry) tokens: tokio::sync::Mutex<Vec<BearerToken>>,
+    pub(super) tokens: Mutex<Vec<BearerToken>>,
     needed_access: Mutex<BTreeMap<String, Access>>,
     pub(super) read_actions: Mutex<ReadActions>,
     pub(in crate::registry) logins: tokio::sync::Mutex<LoginCache>,
     /// The repositories that list no referrers: for one subject, or with `None` for any.
     paths_without_referrers: Mutex<BTreeSet<(String, Option<Digest>)>>,
-    /// The last list of tags that checked a 404. It is locked during the request, so that concurrent checks share it.
-    pub(in crate::registry) checked_tags: tokio::sync::Mutex<Option<CheckedTagList>>,
     /// For each slot of an image, a lock that is held while a vote gets its tag.
     slot_locks: Mutex<HashMap<String, SlotLock>>,
     /// The most bytes in one request of an upload, after a larger request was refused.
@@ -146,20 +141,18 @@ impl RegistryHost {
             name: name.to_owned(),
             api_url: api,
             route: ConnectionRoute::for_user_named_host(name),
-            first_request: tokio::sync::Mutex::default(),
+            shared_queues: HostQueues::for_memory_limit(MAX_BYTES_IN_MEMORY),
             authentication: Mutex::default(),
             uses_http2: AtomicBool::default(),
             pauses: AtomicU64::default(),
             last_answer: Arc::default(),
             last_progress: Mutex::new(Instant::now()),
             head_reliability: Arc::default(),
-            reads: RequestQueue::for_reads(),
-            tokens: tokio::sync::Mutex::default(),
+            tokens: Mutex::default(),
             needed_access: Mutex::default(),
             read_actions: Mutex::default(),
             logins: tokio::sync::Mutex::default(),
             paths_without_referrers: Mutex::default(),
-            checked_tags: tokio::sync::Mutex::default(),
             slot_locks: Mutex::default(),
             upload_limit: Mutex::default(),
             secrets: Mutex::default(),
@@ -174,20 +167,18 @@ impl RegistryHost {
             name: self.name.clone(),
             api_url: self.api_url.clone(),
             route: self.route,
-            first_request: tokio::sync::Mutex::default(),
+            shared_queues: HostQueues::for_memory_limit(MAX_BYTES_IN_MEMORY),
             authentication: Mutex::new(self.authentication()),
             uses_http2: AtomicBool::default(),
             pauses: AtomicU64::default(),
             last_answer: self.last_answer.clone(),
             last_progress: Mutex::new(Instant::now()),
             head_reliability: self.head_reliability.clone(),
-            reads: RequestQueue::for_reads(),
-            tokens: tokio::sync::Mutex::default(),
+            tokens: Mutex::default(),
             needed_access: Mutex::new(self.needed_access()),
             read_actions: Mutex::new(lock(&self.read_actions).clone()),
             logins: tokio::sync::Mutex::default(),
             paths_without_referrers: Mutex::default(),
-            checked_tags: tokio::sync::Mutex::default(),
             slot_locks: Mutex::default(),
             upload_limit: Mutex::default(),
             secrets: Mutex::default(),

@@ -10,6 +10,7 @@ mod mirrors;
 mod patience;
 pub(super) mod payload;
 pub(super) mod pull_limit;
+pub(super) mod queues;
 pub(super) mod realm;
 pub(super) mod relayed_blob;
 pub(super) mod request;

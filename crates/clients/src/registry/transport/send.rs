@@ -35,13 +35,10 @@ use crate::registry::error::{
 
 /// The most redirects that are followed for one request.
 const MAX_REDIRECTS: usize = 3;
-const MIB: u64 = 1024 * 1024;
 /// How long other requests wait for the first request to a registry.
 const MAX_WAIT_FOR_FIRST_REQUEST: Duration = Duration::from_secs(3);
-/// Smaller bodies are read without a share of `BODY_MEMORY_MIB`.
+/// Smaller bodies are read without waiting for memory.
 const SMALL_BODY_BYTES: u64 = 64 * 1024;
-/// The memory for all larger response bodies together, in MiB.
-pub(in crate::registry) const BODY_MEMORY_MIB: usize = 8;
 
 impl Registry {
     /// Sends a request, with retries where they are safe and may help.
@@ -107,7 +104,7 @@ impl Registry {
         let (retry, error) = match outcome {
             Ok(response) if needs_retry(&response) => {
                 if response.is_rate_limit() {
-                    host.reads.throttle();
+                    self.queues_for(host).reads.throttle();
                     self.shared.transfers.throttle();
                 }
 
@@ -205,6 +202,7 @@ impl Registry {
         path: &str,
         access: Access,
     ) -> Result<RegistryResponse, AttemptError> {
+        let queues = self.queues_for(host);
         let mut was_challenged = false;
         let mut has_renewed_token = false;
         loop {
@@ -212,7 +210,7 @@ impl Registry {
             let mut first_request_guard = None;
             if host.authentication().is_none() {
                 first_request_guard =
-                    tokio::time::timeout(MAX_WAIT_FOR_FIRST_REQUEST, host.first_request.lock()).await.ok();
+                    tokio::time::timeout(MAX_WAIT_FOR_FIRST_REQUEST, queues.first_request.lock()).await.ok();
                 if host.authentication().is_some() {
                     first_request_guard = None;
                 }
@@ -220,7 +218,7 @@ impl Registry {
 
             // The token comes after the turn, because it may expire during the wait.
             let _turn = if request.is_limited_read() {
-                Some(host.reads.wait_for_read_turn(host.uses_http2.load(Ordering::Relaxed)).await)
+                Some(queues.reads.wait_for_read_turn(host.uses_http2.load(Ordering::Relaxed)).await)
             } else {
                 None
             };
@@ -240,7 +238,7 @@ impl Registry {
                     && !has_renewed_token
                 {
                     has_renewed_token = true;
-                    self.forget_token(host, &token).await;
+                    Self::forget_token(host, &token);
                     continue;
                 }
             } else if host.authentication().is_none() {
@@ -438,8 +436,7 @@ impl Registry {
             return Err(too_large());
         }
 
-        // Takes the whole share at once. Otherwise two bodies could wait for each other.
-        let permits = u32::try_from(limit.div_ceil(MIB).clamp(1, BODY_MEMORY_MIB as u64)).unwrap_or(1);
+        let queues = self.queues_for(host);
         let mut memory_permit = None;
         let mut body = Vec::new();
 
@@ -474,8 +471,10 @@ impl Registry {
                 None => {}
             }
 
-            if memory_permit.is_none() && length.max(content_length.min(limit)) > SMALL_BODY_BYTES {
-                memory_permit = Some(self.shared.body_memory.acquire_many(permits).await);
+            let known_length = length.max(content_length.min(limit));
+            self.check_body_fits(known_length)?;
+            if memory_permit.is_none() && known_length > SMALL_BODY_BYTES {
+                memory_permit = queues.wait_for_body_memory(limit).await;
                 body.reserve(usize::try_from(content_length.min(limit)).unwrap_or(0));
             }
             body.extend_from_slice(&chunk);
