@@ -36,7 +36,9 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::{ImageRule, Verdict, VerdictPurpose, VoteStatus};
 
-use super::cluster_policies::{print_project_warnings, read_cluster_file, refuse_login_without_host};
+use super::cluster_policies::{
+    announce_cluster_registries, print_project_warnings, read_cluster_file, refuse_login_without_host,
+};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
 use super::option_files::format_path;
@@ -402,6 +404,9 @@ impl AuditArgs {
         let single;
         let trusted = if policies.project_list().is_empty() {
             single = PolicySettings { votes_from, ..policies.others().clone() };
+            if let Some(warning) = announce_cluster_registries(&single, &registry) {
+                session.warn(&warning);
+            }
             let trusts =
                 self.approval.rules.trust.load_policy_trusts(&single.policy, &registry, session).await?;
             TrustedPolicy::new(&single, Ok(trusts)).into()

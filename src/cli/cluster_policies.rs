@@ -11,11 +11,14 @@ use quorate_clients::sigstore::trust::TrustedRootLocation;
 use quorate_cluster::ClusterSettings;
 use quorate_system::policy_source::CommitFiles;
 use quorate_types::error::Error;
+use quorate_verify::policy::ImageRule;
 
 use super::policy_args::{PolicyFileArgs, PolicySourceArgs};
 use super::selected_source::SelectedSource;
 use super::session::CommandSession;
 use super::value_parsers::{ValueOrAny, flatten_lists};
+
+const ADD_HOST_HINT: &str = "write `HOST=` before the value of `--creds-env` or `--creds`";
 
 /// A cluster file with projects.
 pub(super) struct ProjectsFile<'a> {
@@ -153,8 +156,40 @@ impl PolicyFileArgs {
             votes_from: self.announce_vote_repositories(registry)?,
             policy,
         };
+        bind_login_to_only_registry(&settings, registry)?;
         Ok(settings.into())
     }
+}
+
+/// Refuses a login without a host if the webhook would read several registries, because it would deny the Pods that need
+/// this login. Otherwise, the only registry is counted, so that no later policy gets the login (invariant 26).
+fn bind_login_to_only_registry(settings: &PolicySettings, registry: &Registry) -> Result<(), Error> {
+    let PolicySettings { policy, cluster, votes_from, .. } = settings;
+    let names = policy.image_rules().iter().flat_map(ImageRule::accepted_names);
+    let logs = policy.release_logs().iter().map(|log| &log.reference().repository);
+
+    // A refused reload must leave the count of the running webhook as it is.
+    let trial = registry.for_new_run().with_mirrors(cluster.as_ref());
+    trial.announce_registries(policy, votes_from.iter().chain(names).chain(logs));
+    if trial.withholds_login_without_host() {
+        return Err(Error::invalid_request(
+            "a login without a host does not work with the several registries of these settings",
+        )
+        .hint(ADD_HOST_HINT));
+    }
+
+    registry.announce_registries(policy, []);
+    Ok(())
+}
+
+/// Counts the registries of a cluster with one policy. Returns a warning if a login without a host then goes to none of them.
+pub(super) fn announce_cluster_registries(settings: &PolicySettings, registry: &Registry) -> Option<String> {
+    registry
+        .with_mirrors(settings.cluster.as_ref())
+        .announce_registries(&settings.policy, &settings.votes_from);
+    registry.withholds_login_without_host().then(|| {
+        format!("the login without a host is not used, because the settings have several registries: {ADD_HOST_HINT}")
+    })
 }
 
 pub(super) fn read_cluster_file(path: Option<&Path>) -> Result<Option<ClusterFile>, Error> {
@@ -173,7 +208,7 @@ pub(super) fn refuse_login_without_host(registry: &Registry) -> Result<(), Error
         return Err(Error::invalid_request(
             "a login without a host does not work with the projects of the cluster file",
         )
-        .hint("write `HOST=` before the value of `--creds-env` or `--creds`"));
+        .hint(ADD_HOST_HINT));
     }
     Ok(())
 }

@@ -28,7 +28,8 @@ use quorate_types::printed_command::PrintedCommand;
 use quorate_types::text::to_printable_line;
 
 use super::cluster_policies::{
-    ProjectsFile, print_project_warnings, read_cluster_file, refuse_login_without_host,
+    ProjectsFile, announce_cluster_registries, print_project_warnings, read_cluster_file,
+    refuse_login_without_host,
 };
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, VOTE_OPTIONS};
@@ -228,6 +229,8 @@ impl NodeCheckArgs {
         let registry = self.settings.registry_client(session)?.with_mirrors(cluster);
         if !policies.project_list().is_empty() {
             refuse_login_without_host(&registry)?;
+        } else if let Some(warning) = announce_cluster_registries(policies.others(), &registry) {
+            session.warn(&warning);
         }
 
         let mut containerd = self.read_containerd_config()?;
@@ -400,7 +403,11 @@ impl NodeVerifyArgs {
             (trusts.map_err(|error| settings.to_root_error(error))?, settings.votes_from)
         } else {
             let trusts = trust.load_policy_trusts(&settings.policy, &root_client, session).await?;
-            (trusts, self.settings.rules.announce_vote_repositories(&registry)?)
+            let votes_from = self.settings.rules.announce_vote_repositories(&registry)?;
+            if let Some(warning) = announce_cluster_registries(&settings, &registry) {
+                syslog::send_syslog_warning(&self.log, &warning);
+            }
+            (trusts, votes_from)
         };
 
         let PolicySettings { policy, cluster, .. } = settings;

@@ -1,4 +1,5 @@
-# With these defaults, the chart installs the objects that `quorate webhook manifests` prints, except for the Namespace.
+# With these defaults, the chart installs the objects that `quorate webhook manifests` prints, except for the Namespace, and
+# checks each upgrade.
 # It needs Helm 3.17 or later.
 # Values that hold the content of a file are easiest to set with `--set-file`.
 
@@ -16,11 +17,10 @@ cluster: ""
 refuseOnlyPods: false
 # What the API server does while the webhook is down: Fail or Ignore. Default: Fail if the cluster file has `enforce`.
 failurePolicy: ""
-# With `warn` or `enforce`, a Job checks the files and the certificate before each upgrade. If the image of a Pod or workload
-# in a namespace with the mode `enforce` would lose its approval or exemption, `enforce` stops the upgrade. It also stops the
-# switch of a namespace to the mode `enforce`, if that would refuse such an image. The Job needs an `image` of version
-# 0.4.0 or later. With `skip`, or without a value, no Job runs.
-upgradeCheck: ""
+# A Job runs `quorate webhook check` before each upgrade and rollback. With `enforce`, or without a value, it stops a change
+# that would refuse an image in use, or end a withdrawal, a revocation or the mode `enforce`. With `warn`, only invalid files
+# and certificates stop a change. With `skip`, no Job runs.
+upgradeCheck: enforce
 
 # Namespaces that are never checked, in addition to kube-system and the namespace of the release.
 leaveOut: []

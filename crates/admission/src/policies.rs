@@ -299,7 +299,7 @@ impl ClusterFile {
 
     /// Reads a file of a project from the disk.
     pub fn read_beside(&self, path: &str) -> Result<Vec<u8>, String> {
-        files::read_file(&self.locate(path)).map_err(|error| error.to_string())
+        files::read_settings_file(&self.folder, path).map_err(|error| error.to_string())
     }
 }
 

@@ -1,10 +1,11 @@
-//! The withdrawals, revocations and minimal sequences that end if a cluster gets other policies, as after a rollback.
+//! The withdrawals, revocations, minimal sequences and modes that end if a cluster gets other settings, as after a rollback.
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use quorate_types::oci::Repository;
 use quorate_types::oci::pattern::RepositoryPattern;
+use quorate_verify::policy::model::builder::{BuilderCredential, Revocation};
 use quorate_verify::policy::{ImageRule, Policy};
 
 use crate::by_project::ByProject;
@@ -21,7 +22,7 @@ pub fn list_ended_protections(
     new: &ByProject<PolicyInCluster<'_>>,
     now: Timestamp,
 ) -> BTreeSet<String> {
-    let mut ended = BTreeSet::new();
+    let mut ended = list_forgotten_modes(installed.others().1, new.others().1);
     for repository in list_examples(installed.values().chain(new.values())) {
         let (old_policy, old_cluster) = *installed.select(&repository);
         let (new_policy, new_cluster) = *new.select(&repository);
@@ -49,6 +50,40 @@ pub fn list_ended_protections(
         ended.extend(sentences.map(|sentence| format!("{prefix}{sentence}")));
     }
     ended
+}
+
+/// A sentence for each namespace that would leave `enforce`, although the `new` cluster file states no mode for it.
+fn list_forgotten_modes(
+    installed: Option<&ClusterSettings>,
+    new: Option<&ClusterSettings>,
+) -> BTreeSet<String> {
+    let enforced = installed.into_iter().flat_map(ClusterSettings::list_enforced_namespaces);
+    let forgotten = enforced.filter(|name| new.and_then(|new| new.find_stated_mode(*name)).is_none());
+
+    let describe = |name: Option<&str>| {
+        let subject = name
+            .map_or("each namespace without a table".to_owned(), |name| format!("the namespace `{name}`"));
+        format!(
+            "{subject} would leave the mode `enforce`. If that is intended, state its `mode` in the cluster file"
+        )
+    };
+    forgotten.map(describe).collect()
+}
+
+/// Whether `new` counts votes that the revocation or the `from` of `old` rejects.
+///
+/// After a theft, a keyless builder replaces its `revoked` by a later `from`. That `from` then is the revocation.
+fn counts_rejected_votes(old: &BuilderCredential, new: &BuilderCredential) -> bool {
+    if new.window.from < old.window.from {
+        return new.revoked != Revocation::Compromised;
+    }
+
+    let revoked_from = match old.revoked {
+        Revocation::From(time) => Some(time),
+        Revocation::Compromised | Revocation::Never => None,
+    };
+    // A stricter revocation sorts first.
+    old.revoked < new.revoked && new.window.from <= old.window.from.max(revoked_from)
 }
 
 /// A repository for each pattern. All repositories with the same most specific pattern are treated alike.
@@ -141,9 +176,10 @@ impl PolicyChange<'_> {
             || self.new.into_iter().flat_map(Policy::builders).flat_map(|builder| &builder.credentials);
 
         let weakened = self.old.builders().iter().filter(|builder| {
-            // A stricter revocation sorts first.
             builder.credentials.iter().any(|old| {
-                new_credentials().any(|new| new.may_sign == old.may_sign && old.revoked < new.revoked)
+                let ends =
+                    |new: &BuilderCredential| new.may_sign == old.may_sign && counts_rejected_votes(old, new);
+                new_credentials().all(|new| new != old) && new_credentials().any(ends)
             })
         });
         weakened

@@ -30,7 +30,8 @@ const MAX_NAMESPACE_BYTES: usize = 63;
 #[derive(Debug, Clone)]
 pub struct ClusterSettings {
     digest: Digest,
-    default_mode: EnforcementMode,
+    /// `None` if the file states no `mode`.
+    default_mode: Option<EnforcementMode>,
     node_mode: EnforcementMode,
     namespace_modes: BTreeMap<String, EnforcementMode>,
     exemptions: Arc<[Exemption]>,
@@ -103,8 +104,7 @@ pub fn find_image_coverage<'a>(
 struct RawClusterSettings {
     #[serde(deserialize_with = "fields::parse_positive")]
     version: u32,
-    #[serde(default)]
-    mode: EnforcementMode,
+    mode: Option<EnforcementMode>,
     #[serde(default)]
     node: EnforcementMode,
     stale: Option<ClusterDuration>,
@@ -287,7 +287,18 @@ impl ClusterSettings {
 
     /// The mode of the webhook in `namespace`.
     pub fn namespace_mode(&self, namespace: &str) -> EnforcementMode {
-        self.namespace_modes.get(namespace).copied().unwrap_or(self.default_mode)
+        self.find_stated_mode(Some(namespace)).unwrap_or_default()
+    }
+
+    /// The mode that the file states for a namespace. `None` as a name stands for the namespaces without a table.
+    pub(crate) fn find_stated_mode(&self, namespace: Option<&str>) -> Option<EnforcementMode> {
+        namespace.and_then(|name| self.namespace_modes.get(name)).copied().or(self.default_mode)
+    }
+
+    /// The namespaces with the mode `enforce`. `None` stands for the namespaces without a table.
+    pub(crate) fn list_enforced_namespaces(&self) -> impl Iterator<Item = Option<&str>> {
+        let names = self.namespace_modes.keys().map(|name| Some(name.as_str())).chain([None]);
+        names.filter(|name| self.find_stated_mode(*name) == Some(EnforcementMode::Enforce))
     }
 
     /// The mode of nodes, which is the same for all namespaces.
@@ -307,10 +318,7 @@ impl ClusterSettings {
 
     /// Whether the webhook enforces the policy in any namespace.
     pub fn enforces_any_namespace(&self) -> bool {
-        self.namespace_modes
-            .values()
-            .chain([&self.default_mode])
-            .any(|mode| *mode == EnforcementMode::Enforce)
+        self.list_enforced_namespaces().next().is_some()
     }
 
     /// The exemptions, in the order of the file.
@@ -418,7 +426,9 @@ impl RawExemption {
         let refuse_tie = |other: &str| {
             Err(table_error(
                 &location,
-                format!("{other} the same pattern, so the exemption needs `digest` and `until`"),
+                format!(
+                    "{other} the same pattern, so delete the exemption. An exemption for an emergency needs `digest` and `until`"
+                ),
             ))
         };
         if rules.iter().any(|rule| *rule.pattern() == exemption.pattern) {

@@ -94,8 +94,7 @@ pub struct ImageUse {
     pub at: Option<Range<usize>>,
     /// The running image, according to the Pod's status.
     pub running: Option<RunningImageId>,
-    /// Whether the running image never stands in for the name: the name has a digest, differs from the name in `status`,
-    /// or is in an object that no cluster has printed.
+    /// Whether the running image never stands in for the name: the name has a digest, or differs from the name in `status`.
     pub can_start: bool,
 }
 
@@ -367,11 +366,6 @@ pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Worklo
     let status = (kind == "Pod").then(|| object.get("status"));
     let mut uses: Vec<ImageUse> =
         ImageRole::ALL.into_iter().flat_map(|role| list_image_uses(role, pod, status)).collect();
-    if !has_cluster_metadata(metadata) {
-        for image_use in &mut uses {
-            image_use.can_start = image_use.running.is_some();
-        }
-    }
 
     if built_in_path.is_none() {
         // The operator adds missing images when it creates the Pod.
@@ -413,15 +407,6 @@ fn built_in_pod_spec_path(kind: &str, object: ObjectField<'_>) -> Option<&'stati
         }
         _ => None,
     }
-}
-
-/// Whether a cluster may have printed an object. That is no proof: `kubectl apply` also creates an object whose author
-/// has invented these fields.
-fn has_cluster_metadata(metadata: ObjectField<'_>) -> bool {
-    let uid = metadata.get("uid").as_text().unwrap_or_default();
-    let version = metadata.get("resourceVersion").as_text().unwrap_or_default();
-    let is_number = version.bytes().all(|byte| byte.is_ascii_digit());
-    !uid.is_empty() && is_number && version.parse::<u64>().is_ok_and(|version| version > 0)
 }
 
 /// Whether a Pod uses the host network and tolerates nodes that are not ready.

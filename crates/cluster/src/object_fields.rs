@@ -94,7 +94,6 @@ const METADATA: JsonShape = Fields(&[
     ("generateName", Scalar),
     ("namespace", Scalar),
     ("uid", Scalar),
-    ("resourceVersion", Scalar),
     ("generation", OnlyWebhook(&Scalar)),
     ("creationTimestamp", OnlyWebhook(&Scalar)),
     ("deletionTimestamp", Scalar),

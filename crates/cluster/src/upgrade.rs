@@ -6,7 +6,7 @@ use quorate_verify::policy::Policy;
 use quorate_verify::policy::model::builder::Revocation;
 use serde_json::Value;
 
-use crate::install::{WEBHOOK_NAME, WebhookInstallation, config_map_key};
+use crate::install::{LEFT_OUT_SELECTOR, WEBHOOK_NAME, WebhookInstallation, config_map_key};
 
 /// The Deployment and the `ConfigMap` of an installed webhook.
 #[derive(Debug)]
@@ -34,6 +34,13 @@ impl InstalledWebhook {
         variables.filter_map(|variable| variable["value"].as_str()).flat_map(|list| list.split(',')).collect()
     }
 
+    /// The namespaces that the selector of the webhook leaves out by their names.
+    pub fn list_left_out_namespaces(&self) -> Vec<String> {
+        let selector = self.list_option_values("--namespace-selector").join(",");
+        let names = selector.strip_prefix(LEFT_OUT_SELECTOR).and_then(|rest| rest.split_once(')'));
+        names.into_iter().flat_map(|(names, _)| names.split(',')).map(str::to_owned).collect()
+    }
+
     /// The content of the file that an option names. `None` if the webhook does not have the option.
     pub fn read_option_file(&self, option: &str) -> Result<Option<Vec<u8>>, String> {
         self.list_option_values(option).first().map(|path| self.read_file(path)).transpose()
@@ -42,11 +49,20 @@ impl InstalledWebhook {
     /// The content of a file, by its path in a Pod or in the policy.
     pub fn read_file(&self, path: &str) -> Result<Vec<u8>, String> {
         let folder = format!("{}/", WebhookInstallation::SETTINGS_FOLDER);
-        let key = config_map_key(path.strip_prefix(&folder).unwrap_or(path));
+        let relative_path = path.strip_prefix(&folder).unwrap_or(path);
+        let key = self.find_listed_key(relative_path).unwrap_or_else(|| config_map_key(relative_path));
 
         let text = self.config_map["data"][&key].as_str().map(|text| text.as_bytes().to_vec());
         text.or_else(|| STANDARD.decode(self.config_map["binaryData"][&key].as_str()?).ok())
             .ok_or_else(|| format!("the ConfigMap has no file `{path}`"))
+    }
+
+    /// The key in an installation of 0.15.0, whose manifests and chart escape some paths in different ways.
+    fn find_listed_key(&self, path: &str) -> Option<String> {
+        let volumes = list_items(&self.deployment["spec"]["template"]["spec"]["volumes"]).iter();
+        let own = volumes.map(|volume| &volume["configMap"]).filter(|source| source["name"] == WEBHOOK_NAME);
+        let item = own.flat_map(|source| list_items(&source["items"])).find(|item| item["path"] == path)?;
+        item["key"].as_str().filter(|key| self.config_map["data"].get(key).is_some()).map(str::to_owned)
     }
 }
 

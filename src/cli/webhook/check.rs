@@ -9,6 +9,7 @@ use quorate_admission::certificate::ServerCertificateFiles;
 use quorate_admission::certificate::check_server_certificate;
 use quorate_admission::policies::{FetchedRoots, check_local_roots};
 use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
+use quorate_clients::registry::Registry;
 use quorate_clients::sigstore::trust::TrustedRootLoader;
 use quorate_cluster::ByProject;
 use quorate_cluster::install::WEBHOOK_NAME;
@@ -25,18 +26,22 @@ use crate::cli::policy_args::PolicyFileArgs;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts::UPGRADE_CHECK_SECONDS;
 use crate::ops::audit::TrustedPolicy;
-use crate::ops::audit::upgrade::{ComparedSettings, SettingsJudge, compare_answers, list_needed_images};
+use crate::ops::audit::upgrade::{
+    ComparedSettings, SettingsJudge, compare_answers, fetch_installed_webhook, list_needed_images,
+};
 
 /// Check new settings before the webhook gets them
 ///
-/// Loads the files as `webhook serve` does, checks the certificate, and lists the images of Pods and workloads that would
-/// lose their approval. It warns of each withdrawal and revocation that would end. It logs in like `kubectl`, and changes
-/// nothing. An outage only causes a warning, unless an exemption ends. With `upgradeCheck`, the Helm chart runs this command before each upgrade.
+/// Loads the files as `webhook serve` does, checks the certificate, and compares the settings with those of the running webhook.
+/// It fails if the mode `enforce` would begin to refuse an image in use, unless its policy adds a withdrawal or a revocation. It
+/// also fails if a withdrawal, a revocation or a `min_sequence` would end, or if a namespace would leave `enforce` without a stated mode.
+///
+/// It logs in like `kubectl`, and changes nothing. An outage only causes a warning, unless an exemption ends. The Helm chart runs
+/// this command before each upgrade.
 #[derive(Args)]
 #[command(after_help = "\
 Example:
-  quorate webhook check --policy quorate.toml --cluster cluster.toml \\
-      --refuse-loss")]
+  quorate webhook check --policy quorate.toml --cluster cluster.toml")]
 pub(super) struct WebhookCheckArgs {
     #[command(flatten)]
     rules: PolicyFileArgs,
@@ -55,11 +60,11 @@ pub(super) struct WebhookCheckArgs {
     /// Namespace of the webhook
     #[arg(long, value_name = "NAME", default_value = WEBHOOK_NAME, env = "QUORATE_NAMESPACE")]
     namespace: String,
-    /// Check only the Pods of namespaces with these labels, as in `kubectl --selector`
+    /// Check only the Pods of namespaces with these labels, as in `kubectl --selector` [default: all that the running webhook does not leave out]
     #[arg(long, value_name = "SELECTOR", env = "QUORATE_NAMESPACE_SELECTOR")]
     namespace_selector: Option<String>,
-    /// Fail if the mode `enforce` would begin to refuse an image, unless the policy adds a withdrawal or a revocation
-    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_REFUSE_LOSS")]
+    /// Fail if an approval or a protection would be lost. That is the default: set the variable to `false` to get only warnings
+    #[arg(long, value_parser = BoolishValueParser::new(), default_value = "true", env = "QUORATE_REFUSE_LOSS")]
     refuse_loss: bool,
 }
 
@@ -67,13 +72,13 @@ pub(super) struct WebhookCheckArgs {
 struct RunningWebhook {
     client: KubernetesClient,
     settings: ComparedSettings,
+    left_out_namespaces: Vec<String>,
 }
 
 impl WebhookCheckArgs {
     pub(super) async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         check_namespace_name(&self.namespace)?;
         let registry = session.registry_client(UPGRADE_CHECK_SECONDS)?;
-        let time_limit = session.timeout_or(UPGRADE_CHECK_SECONDS);
 
         let cluster_file = read_cluster_file(self.cluster.as_deref())?;
         let new =
@@ -83,47 +88,69 @@ impl WebhookCheckArgs {
 
         let running = self.find_running_webhook(session).await;
         self.check_certificate(running.is_ok(), session)?;
-        let RunningWebhook { client, settings } = match running {
+        let running = match running {
             Ok(running) => running,
-            Err(error) => return Ok(to_unchecked_output(&error, session)),
+            Err(error) => {
+                warn_of_unchecked_images(&error, session);
+                return Ok(CommandOutput::success(UpgradeCheckReport(None)));
+            }
         };
-        warn_of_ended_protections(&new.list_ended_protections(&settings), session);
 
+        let ended = new.list_ended_protections(&running.settings);
+        for sentence in &ended {
+            session.warn(&to_printable_line(sentence));
+        }
+        let findings = Box::pin(self.compare_running_images(&running, &new, &registry, session)).await?;
+
+        let of_protections = (!ended.is_empty()).then(|| UpgradeHarm::for_ended_protections(ended.len()));
+        let of_images =
+            findings.iter().flat_map(|findings| review_findings(findings, &running.settings, &new, session));
+        let error = self.to_refusal(of_protections.into_iter().chain(of_images).collect(), session);
+        Ok(CommandOutput::new(UpgradeCheckReport(findings), error))
+    }
+
+    async fn find_running_webhook(&self, session: &CommandSession) -> Result<RunningWebhook, Error> {
+        let client = KubernetesClient::new(KubernetesLogin::from_environment().await?)?;
+        let installed = fetch_installed_webhook(&client, &self.namespace).await?;
+        let settings = ComparedSettings::from_installed(&installed, &session.plain_http_hosts())?;
+        Ok(RunningWebhook { client, settings, left_out_namespaces: installed.list_left_out_namespaces() })
+    }
+
+    /// `None` if the Pods cannot be listed.
+    async fn compare_running_images(
+        &self,
+        RunningWebhook { client, settings, left_out_namespaces }: &RunningWebhook,
+        new: &ComparedSettings,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Result<Option<UpgradeFindings>, Error> {
+        let time_limit = session.timeout_or(UPGRADE_CHECK_SECONDS);
         let loader = TrustedRootLoader::with_client(
             registry.with_deadline(time_limit).http(),
             self.rules.trust.offline,
         );
-        let [policies, new_policies] = Box::pin(load_trusts(&settings, &new, &loader, session)).await?;
+        let [policies, new_policies] = Box::pin(load_trusts(settings, new, &loader, session)).await?;
         for compared in settings.0.values().chain(new.0.values()) {
             registry.announce_registries(&compared.policy, &compared.votes_from);
         }
 
         let selector = self.namespace_selector.as_deref();
+        let left_out: &[String] = if selector.is_some() { &[] } else { left_out_namespaces };
         let (images, failure) =
-            match Box::pin(list_needed_images(&client, &settings, &self.namespace, selector)).await {
+            match Box::pin(list_needed_images(client, settings, &self.namespace, selector, left_out)).await {
                 Ok(listed) => listed,
-                Err(error) => return Ok(to_unchecked_output(&error, session)),
+                Err(error) => {
+                    warn_of_unchecked_images(&error, session);
+                    return Ok(None);
+                }
             };
         if let Some(failure) = failure {
             session.warn(&format!("idle workloads are not checked: {}", failure.to_string_with_causes()));
         }
 
-        let installed =
-            SettingsJudge { registry: &registry, settings: &settings, policies: &policies, time_limit };
-        let upgraded = SettingsJudge { settings: &new, policies: &new_policies, ..installed };
-        let findings =
-            Box::pin(compare_answers(&images, &installed, &upgraded, &client, &self.namespace)).await;
-        Ok(self.to_output(findings, &settings, &new, session))
-    }
-
-    async fn find_running_webhook(&self, session: &CommandSession) -> Result<RunningWebhook, Error> {
-        let client = KubernetesClient::new(KubernetesLogin::from_environment().await?)?;
-        let settings =
-            ComparedSettings::fetch_installed(&client, &self.namespace, &session.plain_http_hosts()).await?;
-        let settings = settings.ok_or_else(|| {
-            Error::undecided(format!("the namespace `{}` has no Deployment `{WEBHOOK_NAME}`", self.namespace))
-        })?;
-        Ok(RunningWebhook { client, settings })
+        let installed = SettingsJudge { registry, settings, policies: &policies, time_limit };
+        let upgraded = SettingsJudge { settings: new, policies: &new_policies, ..installed };
+        Ok(Some(Box::pin(compare_answers(&images, &installed, &upgraded, client, &self.namespace)).await))
     }
 
     fn check_certificate(&self, is_installed: bool, session: &CommandSession) -> Result<(), Error> {
@@ -145,62 +172,58 @@ impl WebhookCheckArgs {
         Ok(())
     }
 
-    fn to_output(
-        &self,
-        findings: UpgradeFindings,
-        installed: &ComparedSettings,
-        new: &ComparedSettings,
-        session: &CommandSession,
-    ) -> CommandOutput {
-        if !findings.newly_enforced.is_empty() {
-            let images = format_count(findings.newly_enforced.len(), "running image");
-            session.warn(&format!(
-                "the new settings refuse {images} that the installed settings do not approve either"
-            ));
+    /// The error for the harms that stop the upgrade. The others get a warning.
+    fn to_refusal(&self, harms: Vec<UpgradeHarm>, session: &CommandSession) -> Option<Error> {
+        let (refused, tolerated): (Vec<_>, Vec<_>) =
+            harms.into_iter().partition(|harm| self.refuse_loss && harm.is_severe);
+        for harm in tolerated {
+            session.warn(&harm.description);
+        }
+        if refused.is_empty() {
+            return None;
         }
 
-        let is_urgent = |image: &str| new.is_urgent_for(image, installed);
-        for UpgradeHarm { description, .. } in list_harms(&findings, new, is_urgent) {
-            session.warn(&format!(
-                "{description}. A policy that adds a withdrawal or a revocation is never refused"
-            ));
-        }
+        let descriptions: Vec<_> = refused.iter().map(|harm| harm.description.as_str()).collect();
+        let remedies: BTreeSet<_> = refused.iter().map(|harm| harm.remedy).collect();
+        let error = remedies.into_iter().fold(Error::refusal(descriptions.join(", and ")), Error::add_hint);
 
-        let mut refusals = Vec::new();
-        for UpgradeHarm { description, stops_pods } in list_harms(&findings, new, |image| !is_urgent(image)) {
-            if self.refuse_loss && stops_pods {
-                refusals.push(description);
-            } else {
-                session.warn(&description);
-            }
-        }
-
-        let error = (!refusals.is_empty()).then(|| {
-            Error::refusal(refusals.join(", and ")).hint(
-                "correct the settings, or exempt or replace these images first. If the refusals are intended, give Helm \
-                 `--set upgradeCheck=warn`, or leave out `--refuse-loss`",
-            )
-        });
-        CommandOutput::new(UpgradeCheckReport(Some(findings)), error)
-    }
-}
-
-fn to_unchecked_output(error: &Error, session: &CommandSession) -> CommandOutput {
-    session.warn(&format!("the running images are not checked: {}", error.to_string_with_causes()));
-    CommandOutput::success(UpgradeCheckReport(None))
-}
-
-/// These warnings stop nothing: the end of a withdrawal can be intended, and a stopped rollback blocks later upgrades.
-fn warn_of_ended_protections(ended: &BTreeSet<String>, session: &CommandSession) {
-    for sentence in ended {
-        session.warn(&to_printable_line(sentence));
-    }
-    if !ended.is_empty() {
-        session.warn(
-            "the new settings accept releases or votes that the installed settings refuse. If that is not intended, as \
-             after a rollback, install the current policy again",
+        let release = format!("{WEBHOOK_NAME} --namespace {}", self.namespace);
+        let error = error.add_hint(
+            "if the change is intended, set QUORATE_REFUSE_LOSS=false. With Helm, add `--set upgradeCheck=warn`, or skip the \
+             check with `--set upgradeCheck=skip` or `--no-hooks`",
         );
+        Some(error.add_hint(format!(
+            "after a stopped rollback, Helm refuses upgrades until you run `helm rollback {release} --no-hooks REVISION` with \
+             the revision that `helm history {release}` marks as `deployed`"
+        )))
     }
+}
+
+fn warn_of_unchecked_images(error: &Error, session: &CommandSession) {
+    session.warn(&format!("the running images are not checked: {}", error.to_string_with_causes()));
+}
+
+/// Returns the harms to running images, and warns of those that a new withdrawal or revocation excuses.
+fn review_findings(
+    findings: &UpgradeFindings,
+    installed: &ComparedSettings,
+    new: &ComparedSettings,
+    session: &CommandSession,
+) -> Vec<UpgradeHarm> {
+    if !findings.newly_enforced.is_empty() {
+        let images = format_count(findings.newly_enforced.len(), "running image");
+        session.warn(&format!(
+            "the new settings refuse {images} that the installed settings do not approve either"
+        ));
+    }
+
+    let is_urgent = |image: &str| new.is_urgent_for(image, installed);
+    for UpgradeHarm { description, .. } in list_harms(findings, new, is_urgent) {
+        session.warn(&format!(
+            "{description}. That stops no upgrade, because the policy adds a withdrawal or a revocation"
+        ));
+    }
+    list_harms(findings, new, |image| !is_urgent(image))
 }
 
 /// The installed and the new policies with their trusts. Without its trusted roots, a policy cannot check a vote. But an
@@ -230,11 +253,22 @@ async fn load_trusts<'a>(
     Ok([installed_policies, new_policies])
 }
 
-/// A way in which new settings make things worse for running images.
+/// A way in which new settings make things worse.
 struct UpgradeHarm {
     description: String,
-    /// Whether it affects a namespace with the mode `enforce`.
-    stops_pods: bool,
+    remedy: &'static str,
+    /// Whether it ends a protection, or stops Pods in a namespace with the mode `enforce`.
+    is_severe: bool,
+}
+
+impl UpgradeHarm {
+    fn for_ended_protections(count: usize) -> Self {
+        Self {
+            description: format!("the new settings would end {}", format_count(count, "protection")),
+            remedy: "install the current policy and cluster file, also to return to an earlier image",
+            is_severe: true,
+        }
+    }
 }
 
 /// The harms to the images for which `is_included` returns true.
@@ -246,12 +280,14 @@ fn list_harms(
     let lost: Vec<_> = findings.lost.iter().filter(|lost| is_included(&lost.image)).collect();
     let unready = findings.unready_namespaces.iter().filter(|(_, image)| is_included(image));
     let unready_namespaces: BTreeSet<_> = unready.map(|(namespace, _)| namespace).collect();
+    let remedy = "correct the settings, or exempt or replace these images first";
     let mut harms = Vec::new();
 
     if !lost.is_empty() {
         harms.push(UpgradeHarm {
             description: format!("{} would no longer be approved", format_count(lost.len(), "running image")),
-            stops_pods: lost.iter().flat_map(|image| &image.namespaces).any(|name| new.enforces(name)),
+            remedy,
+            is_severe: lost.iter().flat_map(|image| &image.namespaces).any(|name| new.enforces(name)),
         });
     }
 
@@ -259,7 +295,8 @@ fn list_harms(
         let names = unready_namespaces.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
         harms.push(UpgradeHarm {
             description: format!("the switch to the mode `enforce` would refuse Pods in {names}"),
-            stops_pods: true,
+            remedy,
+            is_severe: true,
         });
     }
     harms

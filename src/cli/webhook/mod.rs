@@ -105,7 +105,8 @@ struct WebhookServeArgs {
 Example:
   quorate webhook manifests --image ghcr.io/acme/quorate@sha256:… \\
       --policy quorate.toml --cluster cluster.toml \\
-      --authority webhook/ca.crt | kubectl apply -f -")]
+      --authority webhook/ca.crt > quorate.yaml
+  kubectl apply --server-side --force-conflicts -f quorate.yaml")]
 struct WebhookManifestsArgs {
     /// Image of quorate, by digest
     #[arg(long, value_name = "IMAGE", value_parser = parse_image_name::<Reference>, env = "QUORATE_WEBHOOK_IMAGE")]
@@ -182,8 +183,7 @@ impl CliCommand for WebhookArgs {
         HelpPage::new("webhook manifests", &["image", "policy", "cluster", "authority"])
             .hide_options(&[NETWORK_OPTIONS]),
         HelpPage::new("webhook certificate", &["folder"]).hide_options(&[NETWORK_OPTIONS]),
-        HelpPage::new("webhook check", &["policy", "cluster", "refuse_loss"])
-            .with_policy_help(POLICY_REQUIRED_HELP),
+        HelpPage::new("webhook check", &["policy", "cluster"]).with_policy_help(POLICY_REQUIRED_HELP),
     ];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
@@ -295,8 +295,8 @@ impl WebhookManifestsArgs {
 
 /// Refuses options of every command that the installed webhook cannot have. Variables may be for other commands.
 fn refuse_unused_options(session: &CommandSession) -> Result<(), Error> {
-    let login_hint = "create the Secret `quorate-registry` with `kubectl create secret docker-registry`: the webhook reads \
-                 registries with the login in it";
+    let login_hint =
+        "put the login into the Secret `quorate-registry`, from which the webhook reads its logins";
     let timeout_hint = "leave it out: the API server sets how long the webhook may take";
 
     for (option, is_given, variable, hint) in [
@@ -318,14 +318,6 @@ impl WebhookServeArgs {
         let registry = session.registry_client(MAX_TIMEOUT_SECONDS)?;
         let read_settings = || self.read_settings(&registry, session);
         let settings = read_settings()?;
-
-        // Counting the policy's registries would withhold this login, and deny the Pods that need it (invariant 26).
-        if registry.has_login_without_host() {
-            session.warn(
-                "a login without a host goes to the first registry that the webhook reads: write `HOST=` before the value of \
-                 `--creds-env` or `--creds`",
-            );
-        }
 
         let source =
             AdmissionRulesSource { read_settings: &read_settings, is_offline: self.rules.trust.offline };

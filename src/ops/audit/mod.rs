@@ -82,22 +82,14 @@ pub(crate) enum ObjectSource {
     Manifests,
 }
 
-/// Whether the name in a Pod's spec must pass in addition to its running image (invariant 12).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum NameCheck {
-    Never,
-    /// A Pod in the output of `kubectl get` can outlive its tag.
-    UnlessTagIsGone,
-    Always,
-}
-
 /// An image to check: its name in an object, and the running image if there is one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct AuditedImageKey {
     /// The reference, or an invalid name with its error.
     image: Result<ImageName, (String, String)>,
     running: Option<RunningImageId>,
-    name_check: NameCheck,
+    /// Whether the name in a Pod's spec must pass in addition to its running image (invariant 12).
+    checks_name: bool,
 }
 
 impl AuditedImageKey {
@@ -106,23 +98,14 @@ impl AuditedImageKey {
             Ok(reference) => Ok(ImageName::new(reference.clone(), &image_use.written)),
             Err(error) => Err((image_use.written.clone(), error.to_string())),
         };
-        let name_check = if image_use.can_start {
-            NameCheck::Always
-        } else if image_use.running.is_some() && source == ObjectSource::Manifests {
-            NameCheck::UnlessTagIsGone
-        } else {
-            NameCheck::Never
-        };
-        Self { image, running: image_use.running.clone(), name_check }
+        let checks_name =
+            image_use.can_start || (image_use.running.is_some() && source == ObjectSource::Manifests);
+        Self { image, running: image_use.running.clone(), checks_name }
     }
 
     /// The additional check of the name, if `kubectl apply` can start the image.
     fn to_check_by_name(&self) -> Option<Self> {
-        (self.name_check != NameCheck::Never).then(|| Self {
-            image: self.image.clone(),
-            running: None,
-            name_check: NameCheck::Never,
-        })
+        self.checks_name.then(|| Self { image: self.image.clone(), running: None, checks_name: false })
     }
 }
 
@@ -389,12 +372,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
         };
 
         let is_judged_tag = image.resolved_tag().is_some() && self.select_image_to_judge(check).is_some();
-        let is_needed = match self.results.get(image) {
-            None => is_judged_tag,
-            // The error does not tell whether the tag is absent (invariant 30).
-            Some(result) => result.is_err() && check.name_check == NameCheck::UnlessTagIsGone,
-        };
-        is_needed.then(|| image.clone())
+        (is_judged_tag && !self.results.contains_key(image)).then(|| image.clone())
     }
 
     fn to_image_report(
@@ -408,10 +386,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
             Err(_) => TagState::NoKnownChange,
         };
 
-        let has_outlived_tag =
-            matches!((check.name_check, tag_state), (NameCheck::UnlessTagIsGone, TagState::Gone));
         let AuditAnswer { judged_as, decision, detail } = match image {
-            Ok(image) if has_outlived_tag => self.answer_single_check(check, image),
             Ok(image) => self.answer_with_name_check(check, image),
             Err((_, detail)) => AuditAnswer::undecided(ErrorKind::Request, detail.clone()),
         };

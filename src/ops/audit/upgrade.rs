@@ -73,24 +73,9 @@ impl RunningImage {
 }
 
 impl ComparedSettings {
-    /// Reads the settings of the webhook in `namespace`. `None` if it is not installed.
-    pub(crate) async fn fetch_installed(
-        client: &KubernetesClient,
-        namespace: &str,
-        plain_http: &[String],
-    ) -> Result<Option<Self>, Error> {
-        let fetch = async |group: &str, plural: &str| {
-            let collection = ResourceCollection::new(group, Some(namespace), plural);
-            client.get(&collection, WEBHOOK_NAME).await.map_err(|error| {
-                Error::undecided(format!("cannot read `{plural}/{WEBHOOK_NAME}`")).caused_by(error)
-            })
-        };
-        let Some(deployment) = fetch("apis/apps/v1", "deployments").await? else { return Ok(None) };
-        let config_map = fetch("api/v1", "configmaps").await?.unwrap_or_default();
-
-        let settings = Self::parse_installed(&InstalledWebhook { deployment, config_map }, plain_http);
-        settings
-            .map(Some)
+    /// The settings of an installed webhook.
+    pub(crate) fn from_installed(installed: &InstalledWebhook, plain_http: &[String]) -> Result<Self, Error> {
+        Self::parse_installed(installed, plain_http)
             .map_err(|why| Error::undecided(format!("the installed settings are invalid: {why}")))
     }
 
@@ -133,22 +118,25 @@ impl ComparedSettings {
             .all(|(source, _)| self.0.values().any(|one| one.trust_sources.contains(source)))
     }
 
-    /// The withdrawals, revocations and minimal sequences of the `installed` settings that these settings end.
+    /// A sentence for each protection of the `installed` settings that these settings end.
     pub(crate) fn list_ended_protections(&self, installed: &Self) -> BTreeSet<String> {
         let [installed, new] =
             [installed, self].map(|all| all.0.map(|one| (&one.policy, one.cluster.as_ref())));
         list_ended_protections(&installed, &new, clock::now())
     }
 
-    /// Whether the policy for `image` adds a withdrawal or a revocation. That of another project does not count.
+    /// Whether the installed policy that judges `image` gets a further withdrawal or revocation.
+    ///
+    /// A policy that is new to a repository has a history of both, which is not meant for the images that run.
     pub(crate) fn is_urgent_for(&self, image: &str, installed: &Self) -> bool {
-        let repository = expand_image_name(image).map(|image| image.repository);
-        let [before, new] = [installed, self]
-            .map(|all| repository.as_ref().map_or(all.0.others(), |repository| all.0.select(repository)));
+        let Ok(Reference { repository, .. }) = expand_image_name(image) else { return false };
+        let [before, new] = [installed, self].map(|all| all.0.select(&repository));
+        let coverage =
+            find_image_coverage(&before.policy, before.cluster.as_ref(), &repository, None, clock::now());
 
-        // The earlier withdrawals of a project are not new to a repository that it takes over.
-        let same_project = new.project_name().and_then(|name| installed.0.find(Some(name)));
-        adds_withdrawal_or_revocation(&same_project.unwrap_or(before).policy, &new.policy)
+        matches!(coverage, ImageCoverage::Judged)
+            && before.project_name() == new.project_name()
+            && adds_withdrawal_or_revocation(&before.policy, &new.policy)
     }
 
     pub(crate) fn enforces(&self, namespace: &str) -> bool {
@@ -160,6 +148,26 @@ impl ComparedSettings {
         let coverage = find_image_coverage(policy, cluster.as_ref(), repository, Some(digest), clock::now());
         matches!(coverage, ImageCoverage::Exempt(_))
     }
+}
+
+/// Reads the objects of the webhook in `namespace`.
+pub(crate) async fn fetch_installed_webhook(
+    client: &KubernetesClient,
+    namespace: &str,
+) -> Result<InstalledWebhook, Error> {
+    let fetch = async |group: &str, plural: &str| {
+        let collection = ResourceCollection::new(group, Some(namespace), plural);
+        let found = client.get(&collection, WEBHOOK_NAME).await;
+        found.map_err(|error| {
+            Error::undecided(format!("cannot read `{plural}/{WEBHOOK_NAME}`")).caused_by(error)
+        })
+    };
+
+    let deployment = fetch("apis/apps/v1", "deployments").await?.ok_or_else(|| {
+        Error::undecided(format!("the namespace `{namespace}` has no Deployment `{WEBHOOK_NAME}`"))
+    })?;
+    let config_map = fetch("api/v1", "configmaps").await?.unwrap_or_default();
+    Ok(InstalledWebhook { deployment, config_map })
 }
 
 /// The trusted root that the options of the installed webhook name.
@@ -184,13 +192,15 @@ pub(crate) async fn list_needed_images(
     installed: &ComparedSettings,
     own_namespace: &str,
     namespace_selector: Option<&str>,
+    left_out: &[String],
 ) -> Result<(Vec<RunningImage>, Option<Error>), Error> {
     let namespaces = fetch_checked_namespaces(client, own_namespace, namespace_selector).await?;
 
     let mut needed = NeededImages::default();
     let mut images = BTreeMap::new();
     let mut add_object = |object: ListedObject| {
-        if !namespaces.contains(object.namespace()) {
+        if !namespaces.contains(object.namespace()) || left_out.iter().any(|name| name == object.namespace())
+        {
             return;
         }
 

@@ -72,14 +72,20 @@ initContainers:
         mountPath: /opt/quorate-helper
 {{- end }}
 volumes:
-  - name: files
-    configMap:
-      name: {{ index . 1 }}
-      items:
-        {{- range $path, $_ := include "quorate.files" $root | fromJson }}
-        - key: {{ include "quorate.key" $path | quote }}
-          path: {{ quote $path }}
-        {{- end }}
+  # A running Pod keeps its list of paths. So it also gets each file under its key, and a deleted file stops no update.
+  - name: settings
+    projected:
+      sources:
+        - configMap:
+            name: {{ index . 1 }}
+        - configMap:
+            name: {{ index . 1 }}
+            optional: true
+            items:
+              {{- range $path, $_ := include "quorate.files" $root | fromJson }}
+              - key: {{ include "quorate.key" $path | quote }}
+                path: {{ quote $path }}
+              {{- end }}
   - name: logins
     secret:
       secretName: quorate-registry
@@ -89,7 +95,7 @@ volumes:
           path: config.json
   - name: cache
     emptyDir:
-      sizeLimit: 16Mi
+      sizeLimit: 512Mi
   {{- if $helper.image }}
   - name: helper
     emptyDir:
@@ -153,7 +159,7 @@ env:
   {{- end }}
 {{ include "quorate.containerLimits" (first .) }}
 volumeMounts:
-  - name: files
+  - name: settings
     mountPath: /etc/quorate
     readOnly: true
   - name: logins

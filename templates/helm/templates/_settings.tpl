@@ -163,7 +163,7 @@ A running webhook would keep its old policy.
 
 {{/* Not empty if a Job checks upgrades. */}}
 {{- define "quorate.checksUpgrades" -}}
-{{- if has (toString .Values.upgradeCheck) (list "warn" "enforce") }}true{{ end -}}
+{{- if ne (toString .Values.upgradeCheck) "skip" }}true{{ end -}}
 {{- end -}}
 
 {{/* Fail if the cluster file refuses images in any namespace, otherwise Ignore. */}}

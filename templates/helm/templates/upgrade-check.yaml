@@ -16,6 +16,7 @@ annotations:
 {{/* The spec of the Job that runs `webhook check`. */}}
 {{- define "quorate.checkJob" -}}
 {{- $usesCertManager := or .Values.certManager.enabled (include "quorate.usesOwnCertificate" .) -}}
+{{- $onlyWarns := eq (toString .Values.upgradeCheck) "warn" -}}
 backoffLimit: 0
 activeDeadlineSeconds: 240
 ttlSecondsAfterFinished: 86400
@@ -59,11 +60,12 @@ template:
           - {{ quote .Release.Namespace }}
           - --namespace-selector
           - {{ include "quorate.namespaceSelectorText" . | quote }}
-          {{- if eq (toString .Values.upgradeCheck) "enforce" }}
+          {{- /* After a return to an earlier image, only this option makes the check fail. */}}
+          {{- if not $onlyWarns }}
           - --refuse-loss
           {{- end }}
         terminationMessagePolicy: FallbackToLogsOnError
-        {{- include "quorate.container" (list $ dict) | nindent 8 }}
+        {{- include "quorate.container" (list $ ($onlyWarns | ternary (dict "QUORATE_REFUSE_LOSS" "false") dict)) | nindent 8 }}
           - name: certificate
             mountPath: /etc/quorate-certificate
             readOnly: true

@@ -287,27 +287,22 @@ fn a_manifest_cannot_claim_a_running_image() {
 }
 
 #[test]
-fn only_an_absent_tag_of_a_printed_pod_is_not_checked() {
+fn only_a_pod_in_the_cluster_may_outlive_its_tag() {
     let env = TestEnv::start().with_one_platform();
     let running = format!("{}@{}", env.repository(), env.approved_version("1.0.0", "1").digest);
     let gone = env.reference("gone");
-    let audit = |pod: &Value| audit_stdin(&env, &pod.to_string(), &["-o", "json"]);
 
     let printed = printed_pod(&gone, &running);
-    let report = audit(&printed).exits(0).json();
-    assert_eq!(report["images"][0]["notes"], json!(["its tag is gone: the next Pod may not start"]));
-
-    let mut edited = printed.clone();
-    edited["status"]["containerStatuses"][0]["image"] = env.reference("git-1").into();
-    let mut unsaved = printed.clone();
-    unsaved["metadata"]["resourceVersion"] = "0".into();
     let pinned = printed_pod(&format!("{gone}@sha256:{}", "0".repeat(64)), &running);
-    for other in [pod("web", &gone, &running), edited, unsaved, pinned] {
-        assert_eq!(list_answers(&audit(&other).json()), ["undecided"], "{other}");
+    for manifest in [&printed, &pod("web", &gone, &running), &pinned] {
+        let run = audit_stdin(&env, &manifest.to_string(), &["-o", "json"]);
+        assert_eq!((run.code == 0, list_answers(&run.json())), (false, vec!["undecided"]), "{manifest}");
     }
 
-    env.bed.registry.add_fault(Fault::status(403).path("/manifests/gone"));
-    audit(&printed).exits(3);
+    write_kubeconfig(&env);
+    serve_pod(&env, &printed);
+    let report = env.quorate(&["audit", "--kubeconfig=config", "-o", "json"]).exits(0).json();
+    assert_eq!(report["images"][0]["notes"], json!(["its tag is gone: the next Pod may not start"]));
 }
 
 #[test]

@@ -2,10 +2,12 @@
 
 mod api_gateway;
 mod audit;
+mod hostile_projects;
 mod image_ids;
 mod large_charts;
 mod list_server;
 pub(crate) mod listed_pods;
+mod logins;
 mod mirrors;
 mod node;
 mod policy_check;

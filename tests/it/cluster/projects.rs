@@ -303,7 +303,7 @@ fn a_withdrawal_only_excuses_the_losses_of_its_own_project() {
     let [shop, search] =
         [("app", "shop"), ("search", "search")].map(|(name, owner)| projects.release(name, "1", owner));
     projects.server.add("pods", "shop", "web", pod_with_image(&shop.reference));
-    let check = || projects.run("webhook check --cluster cluster.toml --refuse-loss");
+    let check = || projects.run("webhook check --cluster cluster.toml");
 
     // The move from one policy to projects loses nothing.
     let with_projects = fs::read(projects.env.path("cluster.toml")).unwrap();
@@ -326,20 +326,68 @@ Would lose the approval:
 
 2 of 2 running images would lose the approval.
 --- stderr
-warning: 1 running image would no longer be approved. A policy that adds a withdrawal or a revocation is never refused
+warning: 1 running image would no longer be approved. That stops no upgrade, because the policy adds a withdrawal or a revocation
 error: 1 running image would no longer be approved
 
-hint: correct the settings, or exempt or replace these images first. If the refusals are intended, give Helm `--set upgradeCheck=warn`, or leave out `--refuse-loss`
+hint: correct the settings, or exempt or replace these images first
+hint: if the change is intended, set QUORATE_REFUSE_LOSS=false. With Helm, add `--set upgradeCheck=warn`, or skip the check with `--set upgradeCheck=skip` or `--no-hooks`
+hint: after a stopped rollback, Helm refuses upgrades until you run `helm rollback quorate --namespace quorate --no-hooks REVISION` with the revision that `helm history quorate --namespace quorate` marks as `deployed`
 --- exit code 1
 
 "#]]);
 
     projects.write_project("shop", "shop", &projects.env.read_policy());
-    check().exits(0).notes("1 running image would no longer be approved. A policy that adds a withdrawal");
+    check().exits(0).notes("1 running image would no longer be approved. That stops no upgrade");
 
     projects.server.install_webhook(&mut projects.command(""));
     projects.write_project("search", "search", &projects.env.read_policy());
-    check().exits(0).notes("warning: project `search`: the withdrawal of sha256:");
+    check().exits(1).notes("warning: project `search`: the withdrawal of sha256:");
+}
+
+#[test]
+fn the_earlier_withdrawals_of_a_new_project_excuse_no_loss() {
+    let projects = ProjectEnv::start();
+    let withdrawn = projects.release("search", "1", "search");
+    let running = projects.release("search", "2", "shop");
+    projects.server.add("pods", "shop", "search", pod_with_image(&running.reference));
+    projects.write_project("search", "search", &projects.policy_without(&withdrawn));
+    let with_projects = fs::read(projects.env.path("cluster.toml")).unwrap();
+
+    // The image runs by the only policy, or by an exemption.
+    let exemption =
+        format!("[[exempt]]\nrepository = \"{}\"\nreason = \"known\"\n", projects.repository("search"));
+    for installed in [ENFORCE.to_owned(), format!("{ENFORCE}{exemption}")] {
+        projects.env.write("cluster.toml", installed);
+        projects.server.install_webhook(&mut projects.env.command(&[]));
+        projects.env.write("cluster.toml", &with_projects);
+        projects
+            .run("webhook check --cluster cluster.toml")
+            .exits(1)
+            .fails_with("1 running image would no longer be approved");
+    }
+}
+
+#[test]
+fn a_running_replica_finds_the_files_of_a_new_project_under_their_keys() {
+    let projects = ProjectEnv::start();
+    let search = projects.release("search", "1", "search");
+
+    // The kubelet only gives a file its path if the Pod has known that path at its start.
+    let env = &projects.env;
+    for file in ["quorate.toml", "github.key.pub", "garnix.key.pub", "basement.key.pub"] {
+        fs::rename(
+            env.path(&format!("projects/search/{file}")),
+            env.path(&format!("projects_2f_search_2f_{file}")),
+        )
+        .unwrap();
+    }
+    projects
+        .run(&format!("{SERVE} --cluster cluster.toml"))
+        .exits(2)
+        .fails_with("cannot load the project `search`");
+
+    fs::create_dir(env.path("..data")).unwrap();
+    assert_eq!(projects.start_replica().answer(&search.reference), "met");
 }
 
 #[test]

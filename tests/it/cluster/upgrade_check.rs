@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorate_bed::Fault;
+use quorate_bed::{Fault, FaultAction};
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::{ProgramOutput, TestEnv};
 use serde_json::json;
@@ -22,6 +22,12 @@ fn check_new_settings(env: &TestEnv, settings: &str, options: &[&str]) -> Progra
     env.quorate_with(&arguments, &[("KUBECONFIG", "kubeconfig")])
 }
 
+/// Like [`check_new_settings`], with the way through for an intended loss.
+fn check_with_only_warnings(env: &TestEnv, options: &[&str]) -> ProgramOutput {
+    let arguments = [&["webhook", "check", "--cluster=cluster.toml"], options].concat();
+    env.quorate_with(&arguments, &[("KUBECONFIG", "kubeconfig"), ("QUORATE_REFUSE_LOSS", "false")])
+}
+
 fn enforce_namespaces(names: &[&str]) -> String {
     let tables = names.iter().map(|name| format!("[[namespace]]\nname = \"{name}\"\nmode = \"enforce\"\n"));
     format!("version = 1\n{}", tables.collect::<Vec<_>>().concat())
@@ -39,7 +45,7 @@ fn the_switch_to_enforce_stops_if_it_would_refuse_an_image() {
     server.add("cronjobs", "jobs", "backup", backup);
 
     let switched = enforce_namespaces(&["old", "shop", "jobs"]);
-    check_new_settings(&env, &switched, &["--refuse-loss"]).exits(1).shows(snapbox::str![[r#"
+    check_new_settings(&env, &switched, &[]).exits(1).shows(snapbox::str![[r#"
 --- stdout
 Not approved, and in a namespace with the mode `enforce`:
   postgres:16 in old, shop
@@ -54,30 +60,32 @@ Not approved, and in a namespace with the mode `enforce`:
 warning: the new settings refuse 3 running images that the installed settings do not approve either
 error: the switch to the mode `enforce` would refuse Pods in `jobs`, `shop`
 
-hint: correct the settings, or exempt or replace these images first. If the refusals are intended, give Helm `--set upgradeCheck=warn`, or leave out `--refuse-loss`
+hint: correct the settings, or exempt or replace these images first
+hint: if the change is intended, set QUORATE_REFUSE_LOSS=false. With Helm, add `--set upgradeCheck=warn`, or skip the check with `--set upgradeCheck=skip` or `--no-hooks`
+hint: after a stopped rollback, Helm refuses upgrades until you run `helm rollback quorate --namespace quorate --no-hooks REVISION` with the revision that `helm history quorate --namespace quorate` marks as `deployed`
 --- exit code 1
 
 "#]]);
-    check_new_settings(&env, &switched, &[])
+    check_new_settings(&env, &switched, &["--refuse-loss"]).exits(1);
+    check_with_only_warnings(&env, &[])
         .exits(0)
         .notes("warning: the switch to the mode `enforce` would refuse Pods in `jobs`, `shop`");
 
     // A namespace that is enforced already, or has no refused image, stops nothing.
-    let run =
-        check_new_settings(&env, &enforce_namespaces(&["old", "empty"]), &["--refuse-loss", "-o", "json"]);
+    let run = check_new_settings(&env, &enforce_namespaces(&["old", "empty"]), &["-o", "json"]);
     assert_eq!(run.exits(0).json()["newlyEnforced"][0]["namespaces"], json!(["old", "shop"]));
     let exempting = format!("{switched}[[exempt]]\nrepository = \"docker.io/*\"\nreason = \"known\"\n");
-    assert_eq!(check_new_settings(&env, &exempting, &["--refuse-loss"]).exits(0).stderr, "");
+    assert_eq!(check_new_settings(&env, &exempting, &[]).exits(0).stderr, "");
 
     let revocation = "\"garnix.key.pub\"\nrevoked = \"compromised\"";
     env.write("urgent.toml", env.policy_text(2).replace("\"garnix.key.pub\"", revocation));
-    check_new_settings(&env, &switched, &["--refuse-loss", "--policy=urgent.toml"])
-        .exits(0)
-        .notes("`jobs`, `shop`. A policy that adds a withdrawal or a revocation is never refused");
+    check_new_settings(&env, &enforce_namespaces(&["old"]), &["--policy=urgent.toml"]).exits(0);
+    // The revocation is not meant for these images.
+    check_new_settings(&env, &switched, &["--policy=urgent.toml"]).exits(1);
 }
 
 #[test]
-fn a_rollback_gets_a_warning_for_each_protection_that_it_ends() {
+fn a_rollback_that_ends_a_protection_is_stopped() {
     let (env, server) = start_env("version = 1\nmode = \"enforce\"\n");
     let release = env.approved_candidate("git-1", "1");
     env.write("earlier.toml", env.read_policy());
@@ -86,35 +94,99 @@ fn a_rollback_gets_a_warning_for_each_protection_that_it_ends() {
     env.add_builder_fields("basement", "revoked = \"compromised\"");
     server.install_webhook(&mut env.command(&[]));
 
-    let check = |policy: &str| {
-        check_new_settings(&env, "version = 1\nmode = \"enforce\"\n", &["--refuse-loss", policy])
-    };
-    check("--policy=earlier.toml").exits(0).shows(snapbox::str![[r#"
+    let check = |policy: &str| check_new_settings(&env, "version = 1\nmode = \"enforce\"\n", &[policy]);
+    check("--policy=earlier.toml").exits(1).shows(snapbox::str![[r#"
 --- stdout
 0 of 0 running images would lose the approval.
 --- stderr
 warning: `min_sequence` of `server1.example/acme/app` would fall from 7 to 0
 warning: a revocation of the builder `basement` would end, so that its revoked votes count again
 warning: the withdrawal of sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa in `server1.example/acme/app` would end (withdrawn)
-warning: the new settings accept releases or votes that the installed settings refuse. If that is not intended, as after a rollback, install the current policy again
---- exit code 0
+error: the new settings would end 3 protections
+
+hint: install the current policy and cluster file, also to return to an earlier image
+hint: if the change is intended, set QUORATE_REFUSE_LOSS=false. With Helm, add `--set upgradeCheck=warn`, or skip the check with `--set upgradeCheck=skip` or `--no-hooks`
+hint: after a stopped rollback, Helm refuses upgrades until you run `helm rollback quorate --namespace quorate --no-hooks REVISION` with the revision that `helm history quorate --namespace quorate` marks as `deployed`
+--- exit code 1
 
 "#]]);
     assert_eq!(check("--policy=quorate.toml").exits(0).stderr, "");
 
-    // No tenant can hide the warnings by breaking the list of Pods.
+    check_with_only_warnings(&env, &["--policy=earlier.toml"]).exits(0).notes("would end 3 protections");
+
+    // A stated mode excuses nothing else.
+    check_new_settings(&env, "version = 1\nmode = \"warn\"\n", &["--policy=earlier.toml"])
+        .exits(1)
+        .notes("error: the new settings would end 3 protections");
+
+    // No tenant can hide the loss by breaking the list of Pods.
     server.deny(Some("pods"));
     check("--policy=earlier.toml")
-        .exits(0)
+        .exits(1)
         .notes("the running images are not checked")
         .notes("the withdrawal of");
+}
+
+#[test]
+fn a_namespace_only_leaves_enforce_if_its_mode_is_stated() {
+    let (env, server) = start_installed(&enforce_namespaces(&["shop"]));
+    let check = |settings: &str| check_new_settings(&env, settings, &[]);
+    let shop_warns = enforce_namespaces(&["shop"]).replace("enforce", "warn");
+
+    let without_file = env.quorate_with(&["webhook", "check"], &[("KUBECONFIG", "kubeconfig")]);
+    for forgotten in [without_file, check("version = 1"), check(&enforce_namespaces(&["shpo"]))] {
+        forgotten.exits(1).notes("the namespace `shop` would leave the mode `enforce`");
+    }
+    for stated in [&*shop_warns, "version = 1\nmode = \"audit\"", "version = 1\nmode = \"enforce\""] {
+        assert_eq!(check(stated).exits(0).stderr, "", "{stated}");
+    }
+
+    server.install_webhook(&mut env.command(&[]));
+    check(&shop_warns).exits(1).notes("each namespace without a table would leave the mode `enforce`");
+    check("version = 1\nmode = \"warn\"").exits(0);
+}
+
+#[test]
+fn a_namespace_that_the_webhook_leaves_out_stops_no_upgrade() {
+    let (env, server) = start_env("version = 1\n");
+    server.add("pods", "kube-flannel", "network", pod_with_image("ghcr.io/flannel-io/flannel:v0.27"));
+    server.install_webhook(env.command(&[]).env("QUORATE_LEAVE_OUT", "cert-manager,kube-flannel"));
+    let check = || check_new_settings(&env, "version = 1\nmode = \"enforce\"\n", &[]);
+    assert_eq!(check().exits(0).stderr, "");
+
+    server.add("pods", "shop", "db", pod_with_image("postgres:16"));
+    check().exits(1).notes("would refuse Pods in `shop`");
+}
+
+#[test]
+fn a_withdrawal_passes_while_the_registry_is_down() {
+    let settings = "version = 1\nmode = \"enforce\"\n";
+    let (env, server) = start_installed(settings);
+    let release = env.approved_candidate("git-1", "1");
+    server.add("pods", "shop", "web", pod_with_image(&release.reference));
+    env.withdraw(&release);
+    check_new_settings(&env, settings, &[]).exits(0).notes("That stops no upgrade");
+
+    env.bed.registry.add_fault(Fault::new(FaultAction::Hang));
+    let report = check_new_settings(&env, settings, &["--timeout=1s", "-o", "json"]).exits(0).json();
+    assert_eq!(report["undecided"][0]["image"], release.reference.as_str());
+}
+
+#[test]
+fn each_name_of_a_file_leaves_the_installed_settings_readable() {
+    let (env, server) = start_env("version = 1\nmode = \"enforce\"\n");
+    fs::rename(env.path("garnix.key.pub"), env.path("müller.pub")).unwrap();
+    env.edit_policy("garnix.key.pub", "müller.pub");
+    env.edit_policy("github.key.pub", "./github.key.pub");
+    server.install_webhook(&mut env.command(&[]));
+    check_new_settings(&env, "version = 1", &[]).exits(1).notes("would leave the mode `enforce`");
 }
 
 #[test]
 fn an_outage_does_not_stop_the_switch_to_enforce() {
     let (env, server) = start_installed("version = 1\n");
     server.add("pods", "shop", "web", pod_with_image(&env.assemble_candidate("git-1", "1").reference));
-    let check = || check_new_settings(&env, &enforce_namespaces(&["shop"]), &["--refuse-loss", "-o", "json"]);
+    let check = || check_new_settings(&env, &enforce_namespaces(&["shop"]), &["-o", "json"]);
     assert_eq!(check().exits(1).json()["newlyEnforced"][0]["answer"], "refused");
 
     env.bed.registry.add_fault(Fault::status(403));
@@ -124,7 +196,7 @@ fn an_outage_does_not_stop_the_switch_to_enforce() {
 #[test]
 fn invalid_files_fail_and_a_missing_cluster_only_warns() {
     let env = TestEnv::start();
-    let check = |more: &[&str]| env.quorate(&[&["webhook", "check", "--refuse-loss"], more].concat());
+    let check = |more: &[&str]| env.quorate(&[&["webhook", "check"], more].concat());
     assert!(
         check(&["-o", "json"]).exits(0).notes("the running images are not checked").json()["images"]
             .is_null()

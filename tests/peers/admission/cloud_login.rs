@@ -146,7 +146,7 @@ pub(crate) fn use_helper_in_pods(cluster: &Cluster) {
     // The node has the image of `quorate` already.
     cluster.kubectl("delete secret quorate-registry --namespace=quorate");
     cluster.run_script(&format!(
-        "{install} --set upgradeCheck=enforce,audit.enabled=true,credentialHelper.name=test \
+        "{install} --set audit.enabled=true,credentialHelper.name=test \
          --set 'credentialHelper.registries={{registry.test}}' \
          --set credentialHelper.image=open.test/system/helper@$(cat helper.digest)"
     ));

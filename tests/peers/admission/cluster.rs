@@ -193,7 +193,6 @@ fn manage_with_helm(cluster: &Cluster) {
     let release = cluster.release("1", &TWO_BUILDERS);
     cluster.run_script("cluster-node up 1");
     let install = cluster.prepare_helm_installation();
-    cluster.env.write("values.yaml", read_blocks("Install with Helm", "yaml").remove(0));
     cluster.run_script(&install);
     cluster.wait_for_warning();
 
@@ -244,6 +243,7 @@ fn assert_wrong_upgrades_change_nothing(cluster: &Cluster, install: &str) {
     for (upgrade, finding) in [
         (install.replace("--set-file authority=webhook/ca.crt", ""), "it gets no authority"),
         (install.replace("webhook/ca.crt", "other/ca.crt"), "from another authority"),
+        (install.replace("--set-file cluster=cluster.toml", ""), "would leave the mode `enforce`"),
         (install.replace("policy=quorate.toml", "policy=typo.toml"), "qorum"),
         (format!(r"{install} --set-file 'files.garnix\.key\.pub=wrong.key.pub'"), MISSING_VOTE),
         // The previous revision has the typing error.
@@ -258,11 +258,15 @@ fn assert_wrong_upgrades_change_nothing(cluster: &Cluster, install: &str) {
         assert_eq!(read_versions(), versions, "{finding}");
     }
 
-    // Helm leaves the refused rollback pending, and accepts no upgrade until another rollback succeeds.
+    clear_stopped_rollback(cluster, install);
+}
+
+/// Helm leaves a refused rollback pending, and accepts no upgrade until another rollback succeeds.
+fn clear_stopped_rollback(cluster: &Cluster, install: &str) {
     ProgramOutput::from_command(&mut cluster.script(install)).exits(1).notes("in progress");
     cluster.run_script(
         "deployed=$(helm history quorate --namespace quorate | awk '/[[:space:]]deployed[[:space:]]/ { print $1 }')
-        helm rollback quorate \"$deployed\" --namespace quorate --wait",
+        helm rollback quorate --namespace quorate --no-hooks \"$deployed\"",
     );
 }
 
@@ -276,7 +280,13 @@ fn assert_withdrawal_is_not_blocked(cluster: &Cluster, install: &str, release: &
     assert!(log.contains(&format!("{} in shop", release.digest)) && log.contains("CVE-2026-1234"), "{log}");
     cluster.wait_for_answer(&release.reference, "refused");
 
-    cluster.run_script("helm rollback quorate --namespace quorate --wait");
+    let rollback =
+        ProgramOutput::from_command(&mut cluster.script("helm rollback quorate --namespace quorate --wait"));
+    rollback.exits(1).notes("would end (CVE-2026-1234)").notes("--no-hooks REVISION");
+    cluster.wait_for_answer(&release.reference, "refused");
+
+    clear_stopped_rollback(cluster, install);
+    cluster.run_script(&format!("{install} --set upgradeCheck=warn"));
     let log = cluster.kubectl(READ_UPGRADE_CHECK);
     assert!(log.contains("would end (CVE-2026-1234)"), "{log}");
     cluster.wait_for_answer(&release.reference, "met");

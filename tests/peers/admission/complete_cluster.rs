@@ -192,7 +192,7 @@ impl Cluster {
         ));
     }
 
-    /// Prepares the installation, and returns the command of "Install with Helm". Its `values.yaml` is empty.
+    /// Prepares the installation, and returns the command of "Install with Helm".
     pub(crate) fn prepare_helm_installation(&self) -> String {
         self.prepare_installation();
         let read = |path: &str| fs::read_to_string(self.env.path(path)).unwrap();
@@ -201,7 +201,6 @@ impl Cluster {
         let values =
             json!({ "files": keys, "trustedRoot": read("root.json"), "caFile": read(&self.authority) });
         self.env.write("test.json", values.to_string());
-        self.env.write("values.yaml", "");
 
         let install = read_blocks("Install with Helm", "sh").remove(0);
         install.trim_end().replace("templates/helm", &format!("'{ROOT}/templates/helm'"))
@@ -434,10 +433,10 @@ pub(crate) fn read_blocks(section: &str, language: &str) -> Vec<String> {
     read_section(section).into_iter().filter(|block| block.0 == language).map(|block| block.1).collect()
 }
 
-/// The commands of "Warn about images", split before `webhook manifests`.
+/// The commands of "Warn about images", split before `webhook check`.
 fn split_installation() -> (String, String) {
     let mut commands = read_commands("Warn about images");
-    let installation = commands.split_off(commands.find("quorate webhook manifests").unwrap());
+    let installation = commands.split_off(commands.find("quorate webhook check").unwrap());
     // Other scripts of the tests get the policy from this variable, but a reader of the page does not.
     [commands, installation].map(|script| format!("unset QUORATE_POLICY\n{script}")).into()
 }

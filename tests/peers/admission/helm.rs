@@ -78,8 +78,8 @@ impl<'a> Chart<'a> {
         let env = TestEnv::start();
         // This path needs escapes in the key of a ConfigMap.
         fs::create_dir(env.path("keys")).unwrap();
-        fs::copy(env.path("basement.key.pub"), env.path("keys/at_home.pub")).unwrap();
-        env.write("quorate.toml", env.policy_text(2).replace("basement.key.pub", "keys/at_home.pub"));
+        fs::copy(env.path("basement.key.pub"), env.path("keys/at_müller.pub")).unwrap();
+        env.write("quorate.toml", env.policy_text(2).replace("basement.key.pub", "keys/at_müller.pub"));
         env.quorate(&["webhook", "certificate", "hook"]).exits(0);
         Self { helm, kubectl, env }
     }
@@ -91,7 +91,7 @@ impl<'a> Chart<'a> {
     /// Runs Helm with the required values, and with `more`.
     fn run(&self, command: &[&str], more: &Value) -> ProgramOutput {
         let keys =
-            ["github.key.pub", "garnix.key.pub", "keys/at_home.pub"].map(|path| (path, self.read(path)));
+            ["github.key.pub", "garnix.key.pub", "keys/at_müller.pub"].map(|path| (path, self.read(path)));
         let required = if self.env.path("projects").exists() {
             json!({ "image": IMAGE })
         } else {
@@ -170,9 +170,11 @@ fn compare_with_manifests(chart: &Chart<'_>) {
     compare("gate", options, values);
 }
 
-/// Removes the parts that only the chart has: the monitor's first Job, and the checksum of the files.
+/// Removes the parts that only the chart has: the upgrade check, the monitor's first Job, and the checksum of the files.
 fn remove_additions_of_chart(objects: &mut Objects) {
-    objects.retain(|name, _| !name.starts_with("Job/quorate-monitor-first-"));
+    objects.retain(|name, _| {
+        !name.starts_with("Job/quorate-monitor-first-") && !name.contains("/quorate-upgrade-check")
+    });
 
     let metadata = &mut objects.get_mut("Deployment/quorate").unwrap()["spec"]["template"]["metadata"];
     metadata["annotations"].as_object_mut().unwrap().remove("quorate.dev/files").unwrap();
@@ -189,7 +191,7 @@ fn render_projects(chart: &Chart<'_>) {
     chart.env.write("cluster.toml", &cluster);
 
     let mut files = json!({ "root.json": chart.read("root.json") });
-    for name in ["quorate.toml", "github.key.pub", "garnix.key.pub", "keys/at_home.pub"] {
+    for name in ["quorate.toml", "github.key.pub", "garnix.key.pub", "keys/at_müller.pub"] {
         for project in ["shop", "search"] {
             let path = format!("projects/{project}/{name}");
             fs::create_dir_all(chart.env.path(&format!("projects/{project}/keys"))).unwrap();
@@ -209,7 +211,7 @@ fn render_projects(chart: &Chart<'_>) {
         wrong[field] = value;
         chart.run(&["template"], &wrong).exits(1).notes(message);
     }
-    for path in ["projects/search/quorate.toml", "projects/shop/keys/at_home.pub", "root.json"] {
+    for path in ["projects/search/quorate.toml", "projects/shop/keys/at_müller.pub", "root.json"] {
         let mut wrong = values.clone();
         wrong["files"].as_object_mut().unwrap().remove(path).unwrap();
         let option = format!("--set-file 'files.{}={path}'", path.replace('.', r"\."));
@@ -315,7 +317,7 @@ fn set_cloud_identity(chart: &Chart<'_>) {
         "credentialHelper": { "name": "ecr-login", "registries": ["ecr.test"], "image": IMAGE, "folder": null },
         "serviceAccount": { "annotations": { "eks.amazonaws.com/role-arn": role } },
         "affinity": { "podAffinity": { "preferredDuringSchedulingIgnoredDuringExecution": [own_term] } },
-        "audit": { "enabled": true }, "monitor": { "enabled": true }, "upgradeCheck": "enforce",
+        "audit": { "enabled": true }, "monitor": { "enabled": true },
     });
     let objects = chart.render("gate", &values);
 
@@ -411,22 +413,20 @@ fn render_earlier_values(chart: &Chart<'_>) {
     });
     let notes = chart.run(&["install", "quorate", "--dry-run=client"], &values).exits(0).stdout;
     assert!(notes.contains("authority=webhook/ca.crt") && notes.contains("`audit.namespaces`"), "{notes}");
-    assert!(notes.contains("containerPort: 8080") && !notes.contains("quorate-upgrade-check"), "{notes}");
-    assert!(notes.contains("Upgrades are not checked"), "{notes}");
+    assert!(notes.contains("containerPort: 8080"), "{notes}");
 
-    // A values file of version 0.2.0 pins the image of this version.
-    let values =
-        json!({ "cluster": "version = 1", "audit": { "enabled": true }, "monitor": { "enabled": true } });
-    let known =
-        "--policy --cluster --certificate --certificate-key --keep --events --leave-out --state --first";
-    for (name, object) in chart.render("gate", &values) {
-        let text = object["spec"].to_string();
-        let is_known = |option: &str| {
-            known.split(' ').any(|one| one == option)
-                || (option, &*name) == ("--vote-store", "Deployment/quorate")
-        };
-        assert!(text.split('"').filter(|word| word.starts_with("--")).all(is_known), "{text}");
-        assert!(!name.contains("upgrade-check"));
+    for (value, is_strict) in
+        [(Value::Null, true), ("".into(), true), ("enforce".into(), true), ("warn".into(), false)]
+    {
+        let objects = chart.render("gate", &json!({ "upgradeCheck": value }));
+        let job = objects
+            .iter()
+            .find(|(name, _)| name.starts_with("Job/quorate-upgrade-check"))
+            .unwrap()
+            .1
+            .to_string();
+        let only_warns = job.contains(r#"{"name":"QUORATE_REFUSE_LOSS","value":"false"}"#);
+        assert_eq!((job.contains("--refuse-loss"), only_warns), (is_strict, !is_strict), "{job}");
     }
 
     let objects = chart.render("gate", &json!({ "twins": true, "upgradeCheck": "skip" }));

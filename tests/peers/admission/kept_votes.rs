@@ -165,12 +165,11 @@ fn follow_the_cluster(cluster: &Cluster) {
 
     // The check of an upgrade does not need the registry.
     cluster.env.write("cluster.toml", "version = 1\nmode = \"enforce\"\nstale = \"3d\"\n");
-    let upgrade = format!("{install} --set upgradeCheck=enforce");
     let wrong_key = format!(
-        r"quorate key generate wrong.key; {upgrade} --set-file 'files.garnix\.key\.pub=wrong.key.pub'"
+        r"quorate key generate wrong.key; {install} --set-file 'files.garnix\.key\.pub=wrong.key.pub'"
     );
     ProgramOutput::from_command(&mut cluster.script(&wrong_key)).exits(1).notes(MISSING_VOTE);
-    cluster.run_script(&upgrade);
+    cluster.run_script(&install);
 }
 
 fn move_stable_tag(cluster: &Cluster, release: &Release) {

@@ -25,7 +25,6 @@ pub(crate) fn move_to_projects(cluster: &Cluster) {
 
     cluster.run_script("cluster-node up 1");
     let install = cluster.prepare_helm_installation();
-    cluster.env.write("values.yaml", read_blocks("Install with Helm", "yaml").remove(0));
     let modes = read_blocks("Refuse images", "toml").remove(0);
     cluster.env.write("cluster.toml", &modes);
     cluster.run_script(&format!("kubectl create namespace shop\n{install}"));
@@ -57,8 +56,30 @@ pub(crate) fn move_to_projects(cluster: &Cluster) {
     cluster.deploy("shop", "search", &search);
     cluster.wait_for_rollout("shop", "search");
 
+    assert_stuck_rollout_keeps_no_withdrawal_out(cluster, &upgrade, &search);
     assert_node_checks_projects(cluster, &tables, &forged);
     assert_probe_shows_wrong_login(cluster, &shop);
+}
+
+/// One upgrade adds a project and a withdrawal. No new replica starts, so the running ones must read the new files.
+fn assert_stuck_rollout_keeps_no_withdrawal_out(cluster: &Cluster, upgrade: &str, search: &Release) {
+    let third = "[[project]]\nname = 'third'\nrepositories = ['open.test/third']\ntrusted_root = 'root.json'";
+    cluster.run_script(&format!(
+        r#"{{ cat cluster.toml; echo "{third}"; }} >three.toml; echo 'version = 1' >third.toml
+        quorate policy withdraw {} --reason CVE-1 | cat projects/search/quorate.toml - >withdrawn.toml"#,
+        search.reference
+    ));
+    let stuck = upgrade.replace(" --wait", "").replace("=cluster.toml", "=three.toml");
+    let stuck = stuck.replace("=projects/search/quorate.toml", "=withdrawn.toml");
+    cluster.run_script(&format!(
+        r"{stuck} --set-file 'files.projects/third/quorate\.toml=third.toml' --set upgradeCheck=skip,nodeSelector.pool=none"
+    ));
+
+    let refuses = format!("kubectl run probe --image={} --namespace=shop --dry-run=server", search.reference);
+    poll_until("the withdrawal", || {
+        ProgramOutput::from_command(&mut cluster.script(&refuses)).stderr.contains("CVE-1")
+    });
+    cluster.run_script(&format!("{upgrade} --no-hooks"));
 }
 
 /// Returns the command of "Projects with Helm". `install` is the command for one policy.
@@ -118,8 +139,8 @@ fn probe_approved_image(cluster: &Cluster, release: &Release) -> String {
 }
 
 fn assert_probe_shows_wrong_login(cluster: &Cluster, release: &Release) {
-    let blocks = read_blocks("Warn about images", "sh");
-    let log_in = blocks.iter().find(|block| block.contains("docker-registry")).unwrap();
+    let blocks = read_blocks("Warn about images", "sh").into_iter();
+    let log_in: String = blocks.filter(|block| block.contains("config.json")).collect();
     cluster.run_script(&format!(
         "TOKEN=wrong\n{log_in}\nkubectl rollout restart deployment/quorate --namespace=quorate"
     ));

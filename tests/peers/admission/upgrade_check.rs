@@ -55,48 +55,45 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
 
     let check = |policy: &str, settings: &str, options: &str| run_check(&env, policy, settings, options);
     let policy = env.policy_text(2);
-    assert_eq!(count_findings(&check(&policy, CLUSTER_TOML, "--refuse-loss").exits(0)), []);
+    assert_eq!(count_findings(&check(&policy, CLUSTER_TOML, "").exits(0)), []);
 
     env.quorate(&["key", "generate", "wrong.key"]).exits(0);
     let wrong_key = policy.replace("garnix.key.pub", "wrong.key.pub");
-    let refused = check(&wrong_key, CLUSTER_TOML, "--refuse-loss").exits(1).notes("upgradeCheck=warn");
+    let refused = check(&wrong_key, CLUSTER_TOML, "").exits(1).notes("upgradeCheck=warn");
     assert_eq!(count_findings(&refused), [("lost", 1)]);
     assert_eq!(refused.json()["lost"][0]["image"], approved.reference.as_str());
-    check(&wrong_key, CLUSTER_TOML, "").exits(0).notes("1 running image would no longer be approved");
 
     let other = TestEnv::start();
-    let other_root = format!("--refuse-loss --trusted-root {}", other.path("root.json").display());
+    let other_root = format!("--trusted-root {}", other.path("root.json").display());
     check(&policy, CLUSTER_TOML, &other_root).exits(1);
-    check(&policy.replace("acme/app", "acme/apq"), CLUSTER_TOML, "--refuse-loss").exits(1);
+    check(&policy.replace("acme/app", "acme/apq"), CLUSTER_TOML, "").exits(1);
     // The origin replaces a mirror that lacks the images.
     let empty_mirror =
         format!("{CLUSTER_TOML}[[mirror]]\nregistry = \"{}\"\nlocation = \"{}\"\n", env.host(), other.host());
-    check(&policy, &empty_mirror, "--refuse-loss").exits(0);
+    check(&policy, &empty_mirror, "").exits(0);
     other.bed.registry.add_fault(Fault::status(401));
-    check(&policy, &empty_mirror, "--refuse-loss")
-        .exits(0)
-        .notes(&format!("the mirror {} has failed", other.host()));
+    check(&policy, &empty_mirror, "").exits(0).notes(&format!("the mirror {} has failed", other.host()));
     other.bed.registry.clear_faults();
 
     // The exemption of the idle CronJob ends. Only the mode `enforce` would refuse its next Pod.
-    let no_exemption = "version = 1\n[[namespace]]\nname = \"kube-public\"\nmode = \"enforce\"\n";
-    assert_eq!(count_findings(&check(&policy, no_exemption, "--refuse-loss").exits(1)), [("lost", 1)]);
-    assert_eq!(count_findings(&check(&policy, "version = 1", "--refuse-loss").exits(0)), [("lost", 1)]);
-    check(&policy, no_exemption, "--refuse-loss --namespace-selector kubernetes.io/metadata.name=default")
-        .exits(0);
+    let no_exemption =
+        "version = 1\nmode = \"warn\"\n[[namespace]]\nname = \"kube-public\"\nmode = \"enforce\"\n";
+    assert_eq!(count_findings(&check(&policy, no_exemption, "").exits(1)), [("lost", 1)]);
+    assert_eq!(count_findings(&check(&policy, "version = 1\nmode = \"warn\"", "").exits(0)), [("lost", 1)]);
+    check(&policy, no_exemption, "--namespace-selector kubernetes.io/metadata.name=default").exits(0);
 
     let enforcing = CLUSTER_TOML.replace("shop", "default");
-    let switched =
-        check(&policy, &enforcing, "--refuse-loss").exits(1).notes("would refuse Pods in `default`");
+    let switched = check(&policy, &enforcing, "").exits(1).notes("would refuse Pods in `default`");
     assert_eq!(count_findings(&switched), [("newlyEnforced", 1)]);
 
-    // No other loss delays a withdrawal or a revocation.
+    // A withdrawal or a revocation only excuses the images of its policy.
     let withdrawal =
         env.quorate(&["policy", "withdraw", &approved.reference, "--reason", "CVE"]).exits(0).stdout;
     let revocation = policy.replace("\"garnix.key.pub\"", "\"garnix.key.pub\"\nrevoked = \"compromised\"");
     for urgent in [format!("{policy}\n{withdrawal}"), revocation] {
-        let run = check(&urgent, no_exemption, "--refuse-loss").exits(0).notes("is never refused");
-        assert_eq!(count_findings(&run), [("lost", 2)]);
+        let run = check(&urgent, CLUSTER_TOML, "").exits(0).notes("That stops no upgrade");
+        assert_eq!(count_findings(&run), [("lost", 1)]);
+        assert_eq!(count_findings(&check(&urgent, no_exemption, "").exits(1)), [("lost", 2)]);
     }
 
     check_upgrades_during_outage(cluster, &env, &unapproved);
@@ -111,7 +108,7 @@ fn check_upgrades_without_lists(cluster: &ApiServer, env: &TestEnv) {
     };
     // These settings end the installed exemption.
     let policy = env.policy_text(2).replace("acme/app", "acme/*");
-    let check = || run_check(env, &policy, CLUSTER_TOML, "--refuse-loss");
+    let check = || run_check(env, &policy, CLUSTER_TOML, "");
 
     let only_pods = json!({ "rules": [{ "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] }] });
     cluster.kubectl(&["patch", "clusterrole/quorate", "--patch", &only_pods.to_string()]);
@@ -133,7 +130,7 @@ fn check_upgrades_during_outage(cluster: &ApiServer, env: &TestEnv, unapproved: 
 
     env.bed.registry.add_fault(Fault::status(503));
     let longer_outage = CLUSTER_TOML.replacen('\n', "\nstale = \"3d\"\n", 1);
-    assert_eq!(count_findings(&check(&policy, &longer_outage, "--refuse-loss").exits(0)), [("undecided", 2)]);
+    assert_eq!(count_findings(&check(&policy, &longer_outage, "").exits(0)), [("undecided", 2)]);
 
     // A new replica could not start without this TUF repository.
     env.write("tuf-root.json", Tuf::start(&env.bed.trusted_root()).first_root());
@@ -144,28 +141,24 @@ fn check_upgrades_during_outage(cluster: &ApiServer, env: &TestEnv, unapproved: 
     let exempting =
         format!("{CLUSTER_TOML}[[exempt]]\nrepository = {:?}\nreason = \"outage\"\n", env.repository());
     let wide_policy = policy.replace("acme/app", "acme/*");
-    assert_eq!(count_findings(&check(&wide_policy, &exempting, "--refuse-loss").exits(0)), []);
+    assert_eq!(count_findings(&check(&wide_policy, &exempting, "").exits(0)), []);
     install(json!({"quorate.toml": wide_policy, "cluster.toml": exempting}));
-    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [("lost", 2)]);
+    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "").exits(1)), [("lost", 2)]);
 
     // No node has reported the digests of these Pods, so each tag may point to an exempt digest.
     let by_digest =
         format!("{exempting}digest = {:?}\nuntil = \"2999-01-01T00:00:00Z\"\n", unapproved.digest);
     install(json!({"cluster.toml": by_digest}));
-    assert_eq!(
-        count_findings(&check(&wide_policy, &by_digest, "--refuse-loss").exits(0)),
-        [("undecided", 2)]
-    );
-    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [("lost", 2)]);
+    assert_eq!(count_findings(&check(&wide_policy, &by_digest, "").exits(0)), [("undecided", 2)]);
+    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "").exits(1)), [("lost", 2)]);
 
     // An ended exemption is also a loss while the TUF repository of the installed webhook is down.
     let with_tuf = format!("{wide_policy}\n{trust}");
     let root = std::fs::read_to_string(env.path("tuf-root.json")).unwrap();
     install(json!({"quorate.toml": with_tuf, "cluster.toml": exempting, "tuf-root.json": root}));
-    let ended =
-        check(&with_tuf, CLUSTER_TOML, "--refuse-loss").exits(1).notes("only exemptions are compared");
+    let ended = check(&with_tuf, CLUSTER_TOML, "").exits(1).notes("only exemptions are compared");
     assert_eq!(count_findings(&ended), [("lost", 2)]);
-    assert_eq!(count_findings(&check(&with_tuf, &exempting, "--refuse-loss").exits(0)), []);
+    assert_eq!(count_findings(&check(&with_tuf, &exempting, "").exits(0)), []);
 }
 
 fn run_check(env: &TestEnv, policy: &str, settings: &str, options: &str) -> ProgramOutput {

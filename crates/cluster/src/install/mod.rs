@@ -19,6 +19,8 @@ pub const CERTIFICATE_SECRET_NAME: &str = "quorate-webhook";
 const AUDIT_JOB_NAME: &str = "quorate-audit";
 /// The namespace of the cluster's own components. The webhook never checks it.
 const SYSTEM_NAMESPACE: &str = "kube-system";
+/// The start of the selector for the checked namespaces. The names of the others follow.
+pub(crate) const LEFT_OUT_SELECTOR: &str = "kubernetes.io/metadata.name notin (";
 /// The priority class of the webhook's Pods. Other Pods depend on them.
 const PRIORITY_CLASS: &str = "system-cluster-critical";
 
@@ -194,10 +196,16 @@ fn app_labels(name: &str) -> Value {
     json!({ "app.kubernetes.io/name": name })
 }
 
-/// The path of a file as the key of a `ConfigMap`.
-pub(crate) fn config_map_key(path: &str) -> String {
+/// The path of a file as the key of a `ConfigMap`. The chart has the same rule.
+pub fn config_map_key(path: &str) -> String {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.');
     // `_` is escaped too, so different paths get different keys.
-    let escape = |c: char| if is_allowed(c) { c.to_string() } else { format!("_{:x}_", u32::from(c)) };
-    path.chars().map(escape).collect()
+    let escape = |c: char| {
+        if is_allowed(c) {
+            return c.to_string();
+        }
+        let utf_8 = c.to_string().bytes().fold(0, |number, byte| number << 8 | u32::from(byte));
+        format!("_{utf_8:02x}_")
+    };
+    path.trim_start_matches("./").chars().map(escape).collect()
 }

@@ -4,8 +4,8 @@ use quorate_types::oci::Digest;
 use serde_json::{Value, json};
 
 use super::{
-    AUDIT_JOB_NAME, CERTIFICATE_SECRET_NAME, PRIORITY_CLASS, WEBHOOK_NAME, WebhookInstallation, app_labels,
-    config_map_key, list_unchecked_namespaces,
+    AUDIT_JOB_NAME, CERTIFICATE_SECRET_NAME, LEFT_OUT_SELECTOR, PRIORITY_CLASS, WEBHOOK_NAME,
+    WebhookInstallation, app_labels, config_map_key, list_unchecked_namespaces,
 };
 
 /// The name of the objects of the `CronJob` that runs `monitor`.
@@ -36,7 +36,7 @@ impl WebhookInstallation {
         container["readinessProbe"] = json!({ "httpGet": http_get("/readyz") });
 
         let unchecked = list_unchecked_namespaces(&self.namespace, &self.excluded_namespaces);
-        let selector = format!("kubernetes.io/metadata.name notin ({})", unchecked.join(","));
+        let selector = format!("{LEFT_OUT_SELECTOR}{})", unchecked.join(","));
         add_option_as_variable(&mut pod, "QUORATE_NAMESPACE_SELECTOR", &selector);
 
         pod["priorityClassName"] = PRIORITY_CLASS.into();
@@ -134,7 +134,12 @@ impl WebhookInstallation {
         extra_volumes: &[(Value, &str)],
     ) -> Value {
         let files = self.files.keys().map(|path| json!({ "key": config_map_key(path), "path": path }));
-        let files = json!({ "name": "files", "configMap": { "name": WEBHOOK_NAME, "items": files.collect::<Vec<_>>() } });
+        // A running Pod keeps its list of paths. So it also gets each file under its key, and a deleted file stops no update.
+        let sources = json!([
+            { "configMap": { "name": WEBHOOK_NAME } },
+            { "configMap": { "name": WEBHOOK_NAME, "optional": true, "items": files.collect::<Vec<_>>() } },
+        ]);
+        let files = json!({ "name": "settings", "projected": { "sources": sources } });
         let logins = json!({
             "name": "logins",
             "secret": {
@@ -142,7 +147,8 @@ impl WebhookInstallation {
                 "items": [{ "key": ".dockerconfigjson", "path": "config.json" }],
             },
         });
-        let cache = json!({ "name": "cache", "emptyDir": { "sizeLimit": "16Mi" } });
+        // The kubelet evicts a Pod that exceeds this limit, and each file of a supplier's TUF repository can have 4 MiB.
+        let cache = json!({ "name": "cache", "emptyDir": { "sizeLimit": "512Mi" } });
         let usual_volumes = [
             (files, Self::SETTINGS_FOLDER),
             (logins, "/etc/quorate-registry"),
@@ -154,7 +160,7 @@ impl WebhookInstallation {
         let mut mounts = Vec::new();
         for (volume, path) in usual_volumes.iter().chain(extra_volumes) {
             let mut mount = json!({ "name": volume["name"], "mountPath": path });
-            if volume.get("configMap").or_else(|| volume.get("secret")).is_some() {
+            if volume.get("projected").or_else(|| volume.get("secret")).is_some() {
                 mount["readOnly"] = true.into();
             }
             mounts.push(mount);

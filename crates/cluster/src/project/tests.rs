@@ -238,3 +238,35 @@ fn each_protection_that_ends_is_named() {
             .is_empty()
     );
 }
+
+#[test]
+fn a_later_from_replaces_a_revocation_and_then_protects_like_one() {
+    let with_fields = |fields: &str| {
+        let policy = format!(
+            "version = 1\n{}[[builder]]\nname = \"a\"\noperator = \"A\"\nkeys = [{{ key = {:?}{fields} }}]\n",
+            rule_table("r.test/a/app", ""),
+            key_pem()
+        );
+        Policy::parse(&policy, |_| Err(String::new())).unwrap()
+    };
+    let compromised = ", revoked = \"compromised\"";
+    let revoked_in_march = ", revoked = { from = 2026-03-01T00:00:00Z }";
+    let [from_march, from_april] = ["03", "04"].map(|month| format!(", from = 2026-{month}-01T00:00:00Z"));
+
+    for (old, new, ends) in [
+        (compromised, &*from_april, false),
+        (revoked_in_march, &from_april, false),
+        (&from_march, &from_april, false),
+        (&from_april, compromised, false),
+        (revoked_in_march, &from_march, true),
+        (&format!("{from_march}{compromised}"), &from_march, true),
+        (compromised, revoked_in_march, true),
+        (&from_april, &from_march, true),
+        (&from_april, "", true),
+    ] {
+        let policies = [old, new].map(with_fields);
+        let [installed, upgraded] = policies.each_ref().map(|policy| (policy, None).into());
+        let ended = list_ended_protections(&installed, &upgraded, Timestamp::MIN);
+        assert_eq!(ended.len(), usize::from(ends), "{old} to {new}");
+    }
+}

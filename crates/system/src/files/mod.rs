@@ -120,6 +120,18 @@ pub fn read_policy_with_files(path: &Path) -> Result<PolicyWithFiles, Error> {
     load_policy(path, "")
 }
 
+/// Reads a file that a policy or a cluster file in `folder` names.
+///
+/// In a volume of Kubernetes, which has the link `..data`, a file that is newer than its Pod only has the name of its key.
+pub fn read_settings_file(folder: &Path, name: &str) -> std::io::Result<Vec<u8>> {
+    match read_file(&folder.join(name)) {
+        Err(error) if error.kind() == NotFound && folder.join("..data").exists() => {
+            read_file(&folder.join(quorate_cluster::install::config_map_key(name)))
+        }
+        result => result,
+    }
+}
+
 fn load_policy(path: &Path, appendix: &str) -> Result<PolicyWithFiles, Error> {
     let shown_path = path.display();
     let bytes = read_file(path).map_err(|error| {
@@ -136,7 +148,7 @@ fn load_policy(path: &Path, appendix: &str) -> Result<PolicyWithFiles, Error> {
     let mut lacks_file = false;
     let mut named_files = BTreeMap::new();
     let read_named_file = |name: &str| {
-        let bytes = read_file(&folder.join(name)).map_err(|error| {
+        let bytes = read_settings_file(folder, name).map_err(|error| {
             lacks_file |= error.kind() == NotFound;
             error.to_string()
         })?;
