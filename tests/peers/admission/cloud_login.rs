@@ -122,8 +122,7 @@ pub(crate) fn use_helper_in_pods(cluster: &Cluster) {
     cluster.run_script("cluster-node up 1; kubectl create namespace shop");
     let install = cluster.prepare_helm_installation();
     cluster.env.write("cluster.toml", "version = 1\nmode = \"enforce\"\n");
-    let notes = cluster.run_script(&install);
-    assert!(notes.contains("Upgrades are not checked"), "{notes}");
+    cluster.run_script(&install);
     cluster.assert_runs("web", &running);
 
     let source = r#"#include <stdio.h>

@@ -77,7 +77,7 @@ fn run_monitor_job(cluster: &ApiServer) {
     };
     let (job, files) = (read("cronjob/quorate-monitor"), read("configmap/quorate"));
     let pod = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
-    for item in pod["volumes"][0]["configMap"]["items"].as_array().unwrap() {
+    for item in pod["volumes"][0]["projected"]["sources"][1]["configMap"]["items"].as_array().unwrap() {
         let path = env.path("files").join(item["path"].as_str().unwrap());
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, files["data"][item["key"].as_str().unwrap()].as_str().unwrap()).unwrap();
