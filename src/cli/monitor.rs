@@ -39,8 +39,8 @@ use crate::ops::monitor::{MonitorRequest, monitor_logs};
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
-  quorate monitor --policy quorate.toml --state monitor.json --first
-  quorate monitor --policy quorate.toml --state monitor.json --every 5m
+  quorate monitor --state monitor.json --first
+  quorate monitor --state monitor.json --every 5m
 
 Exit codes: 1 with a finding, 3 without a finding if not everything could be read.")]
 pub(super) struct MonitorArgs {

@@ -97,7 +97,7 @@ Example:
     /// Show the rules of a policy and their weak spots
     ///
     /// Weak spots are allowed, and marked with `!`. An invalid policy is an error (exit code 2).
-    #[command(after_help = "Example:\n  quorate policy check quorate.toml --strict")]
+    #[command(after_help = "Example:\n  quorate policy check --strict")]
     Check {
         /// Policy file [default: quorate.toml]
         #[arg(env = "QUORATE_POLICY")]

@@ -211,8 +211,7 @@ since = { "linux/arm64" = 1 }"#;
 #[test]
 fn status_offers_no_cancelled_version() {
     let mut reader = Reader::after_releases(&["1.4.2"]);
-    let commit = reader.add_candidate("1.5.0", &["github", "garnix"]);
-    reader.prepare(&format!("quorate assemble ghcr.io/acme/app:git-{commit} ghcr.io/acme/app:git-v1.5.0"));
+    reader.add_candidate("1.5.0", &["github", "garnix"]);
     assert!(reader.prepare("quorate status").contains("quorate promote"));
 
     reader.prepare(&blocks(&chapter("docs/guides/promote.md", "Cancel a version"), "sh")[0]);
