@@ -205,6 +205,9 @@ impl Bench {
         }
         let ours = self
             .measure_each_workload(|workload| measure_whole_release(workload, PushedImages::prepare_quorate));
+        let fetching = self.measure_each_workload(|workload| {
+            measure_whole_release(workload, PushedImages::prepare_quorate_in_checkout)
+        });
         let programs = self.peers.path_of(Peer::Oras).zip(self.peers.path_of(Peer::Cosign));
         let theirs = programs.map(|(oras, cosign)| {
             self.measure_each_workload(|workload| {
@@ -212,7 +215,11 @@ impl Bench {
             })
         });
 
-        let rows = vec![("quorate".to_owned(), Some(ours)), ("oras and cosign".to_owned(), theirs)];
+        let rows = vec![
+            ("quorate".to_owned(), Some(ours)),
+            ("quorate, fetching the policy".to_owned(), Some(fetching)),
+            ("oras and cosign".to_owned(), theirs),
+        ];
         self.print_table("a whole release: assemble, 2 platforms × 2 votes, 3 tags, verify", rows);
     }
 

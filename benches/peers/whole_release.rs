@@ -1,12 +1,15 @@
 //! A whole release: assemble, the votes of two builders, three tags, and the check.
 
+use std::cell::OnceCell;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_support::git_server::GitServer;
 use quorate_support::peers::Peer;
-use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, COMMIT, run_successfully};
+use quorate_support::peers::project::{self, ARCHITECTURES, BuiltImage, COMMIT, run_successfully};
 use quorate_support::peers::services::cosign_command;
+use quorate_support::run_git;
 
 use crate::BUILDERS;
 use crate::workload::{Figures, Workload};
@@ -24,6 +27,8 @@ pub(crate) struct PushedImages {
     /// The images, by digest.
     images: Vec<String>,
     candidate: String,
+    /// The host of the project's repository, if the policy is fetched.
+    forge: OnceCell<GitServer>,
 }
 
 /// Measures the commands of a release. What `prepare` runs itself is not measured.
@@ -52,22 +57,62 @@ impl PushedImages {
             workload.push(&build.image, architecture);
             format!("{repository}@{}", build.image.manifest_digest)
         });
-        Self { workload, images: images.into(), candidate: format!("{repository}:git-1") }
+        Self {
+            workload,
+            images: images.into(),
+            candidate: format!("{repository}:git-1"),
+            forge: OnceCell::new(),
+        }
     }
 
+    /// Each command reads the policy from a file.
     pub(crate) fn prepare_quorate(&self) -> ReleaseSteps {
+        self.list_quorate_commands(&BUILD_OPTIONS, &[])
+    }
+
+    /// Each command runs in a checkout, with the policy of the default branch.
+    pub(crate) fn prepare_quorate_in_checkout(&self) -> ReleaseSteps {
+        let checkout = self.check_out_policy();
+        let mut steps = self.list_quorate_commands(&[], &["--fetch-policy"]);
+        for command in steps.iter_mut().flatten() {
+            command.current_dir(&checkout).env_remove("QUORATE_POLICY").env("NO_PROXY", "127.0.0.1");
+        }
+        steps
+    }
+
+    /// Publishes the policy and its keys on a git host that is as far away as the registry. Returns a checkout.
+    fn check_out_policy(&self) -> PathBuf {
+        let project = &self.workload.project;
+        let origin = project.path("forge/app");
+        fs::create_dir_all(&origin).unwrap();
+        let keys = project::BUILDERS.map(|(builder, _)| format!("{builder}.key.pub"));
+        for file in keys.iter().map(String::as_str).chain(["quorate.toml"]) {
+            fs::copy(project.path(file), origin.join(file)).unwrap();
+        }
+        run_git(&origin, &["init", "--initial-branch=main"]);
+        run_git(&origin, &["add", "."]);
+        run_git(&origin, &["commit", "--message=Add the policy"]);
+
+        let start = || GitServer::start_distant(&project.path("forge"), self.workload.latency());
+        run_git(&project.path(""), &["clone", &self.forge.get_or_init(start).url("app"), "checkout"]);
+        project.path("checkout")
+    }
+
+    fn list_quorate_commands(&self, vote_options: &[&str], verify_options: &[&str]) -> ReleaseSteps {
         let project = &self.workload.project;
         let mut build = vec![project.command(&["assemble", &self.candidate])];
         for builder in BUILDERS {
             for (image, (architecture, _)) in self.images.iter().zip(ARCHITECTURES) {
-                let mut vote = project.command(&["attest", image, "--key", &format!("{builder}.key")]);
-                vote.args(["--builder", builder, "--result", architecture]).args(BUILD_OPTIONS);
+                let mut vote = project.command(&["attest", image, "--builder", builder]);
+                vote.arg("--key").arg(project.path(&format!("{builder}.key")));
+                vote.arg("--result").arg(project.path(architecture)).args(vote_options);
                 build.push(vote);
             }
         }
 
         let promote = project.command(&["promote", &self.candidate, "--tag", &TAGS.join(",")]);
-        let mut steps = [build, vec![promote, project.command(&["verify", &self.candidate])]];
+        let verify = project.command(&[&["verify", &self.candidate], verify_options].concat());
+        let mut steps = [build, vec![promote, verify]];
 
         // Each command may run on another machine.
         for (number, command) in steps.iter_mut().flatten().enumerate() {

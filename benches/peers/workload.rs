@@ -148,6 +148,10 @@ impl Workload {
         self.setting.runs
     }
 
+    pub(crate) fn latency(&self) -> Duration {
+        self.options.latency
+    }
+
     /// Logs in to these registries.
     fn login(&self, hosts: &[&str]) {
         // "ci:secret" in base64.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -15,15 +16,32 @@ use serde_json::{Value, json};
 /// The login for everything below `/private/`.
 pub const PRIVATE_LOGIN: &str = "reader:secret";
 
-/// Serves the working trees in a folder. Like older hosts, it only sends commits that a ref names.
+/// Serves the working trees in a folder.
 pub struct GitServer {
     address: SocketAddr,
     connections: Arc<AtomicUsize>,
     is_stopped: Arc<AtomicBool>,
 }
 
+#[derive(Clone, Copy)]
+struct HostSettings {
+    /// The value of `GIT_PROTOCOL`.
+    protocol: &'static str,
+    latency: Duration,
+}
+
 impl GitServer {
+    /// Like older hosts, it only sends commits that a ref names.
     pub fn start(folder: &Path) -> Self {
+        Self::start_with(folder, HostSettings { protocol: "version=0", latency: Duration::ZERO })
+    }
+
+    /// Like today's forges, it has version 2 of git's protocol. Each answer is delayed.
+    pub fn start_distant(folder: &Path, latency: Duration) -> Self {
+        Self::start_with(folder, HostSettings { protocol: "version=2", latency })
+    }
+
+    fn start_with(folder: &Path, settings: HostSettings) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let server = Self { address, connections: Arc::default(), is_stopped: Arc::default() };
@@ -33,7 +51,7 @@ impl GitServer {
             for stream in listener.incoming().flatten().take_while(|_| !is_stopped.load(Ordering::SeqCst)) {
                 connections.fetch_add(1, Ordering::SeqCst);
                 let folder = folder.clone();
-                std::thread::spawn(move || serve(&folder, &stream));
+                std::thread::spawn(move || serve(&folder, settings, &stream));
             }
         });
         server
@@ -60,7 +78,7 @@ impl Drop for GitServer {
 }
 
 /// Answers one request.
-fn serve(folder: &Path, mut stream: &TcpStream) {
+fn serve(folder: &Path, settings: HostSettings, mut stream: &TcpStream) {
     let mut reader = BufReader::new(stream);
     let head: Vec<String> =
         (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
@@ -70,6 +88,7 @@ fn serve(folder: &Path, mut stream: &TcpStream) {
         |name: &str| head.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")).unwrap_or("");
     let mut body = vec![0; header("Content-Length").parse().unwrap_or(0)];
     reader.read_exact(&mut body).unwrap();
+    std::thread::sleep(settings.latency);
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     if path.starts_with("/private/")
         && header("Authorization") != format!("Basic {}", STANDARD.encode(PRIVATE_LOGIN))
@@ -104,6 +123,7 @@ fn serve(folder: &Path, mut stream: &TcpStream) {
             git.arg("http-backend").env("GIT_PROJECT_ROOT", folder).env("GIT_HTTP_EXPORT_ALL", "1");
             git.envs([("REQUEST_METHOD", method), ("PATH_INFO", path), ("QUERY_STRING", query)]);
             git.envs([
+                ("GIT_PROTOCOL", settings.protocol),
                 ("CONTENT_TYPE", header("Content-Type")),
                 ("HTTP_CONTENT_ENCODING", header("Content-Encoding")),
             ]);
