@@ -18,12 +18,7 @@
         "x86_64-linux"
         "aarch64-linux"
         "aarch64-darwin"
-      ]
-      # nixpkgs 26.11 has removed this system. A user's flake can still set an older nixpkgs.
-      ++ nixpkgs.lib.optional (
-        nixpkgs.legacyPackages ? x86_64-darwin
-        && builtins.compareVersions nixpkgs.lib.trivial.release "26.11" < 0
-      ) "x86_64-darwin";
+      ];
       eachSystem =
         outputs: nixpkgs.lib.genAttrs systems (system: outputs nixpkgs.legacyPackages.${system});
       package = pkgs: pkgs.callPackage ./nix/package.nix { sourceCommit = self.rev or ""; };

@@ -453,7 +453,7 @@ fn measure_start(peers: [&Path; 3]) {
     assert_eq!(first.pin(&tag).as_deref(), Some(tagged_digest));
     let count_entries =
         || cluster.kubectl(&["get", "cacheentries", "--namespace=quorate", "--no-headers"]).lines().count();
-    let deadline = Instant::now() + Duration::from_secs(1_200);
+    let deadline = Instant::now() + Duration::from_mins(20);
     let has_tag =
         || store.find_entry(tagged_digest).is_some_and(|entry| entry["metadata"]["labels"].is_object());
     while count_entries() < images.len() || !has_tag() {

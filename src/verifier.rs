@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use quorate_clients::credentials::Credentials;
 use quorate_clients::registry::{Registry, RegistryClientOptions};
 use quorate_clients::sigstore::policy_trusts::{load_policy_trusts, locate_trusted_roots};
@@ -89,8 +90,10 @@ impl Verifier {
         // A verifier can live for longer than a login, or than the features of a registry.
         let registry = self.registry.for_new_run().with_deadline(IMAGE_TIMEOUT);
         let logs = RunLogCache::default();
-        let check = verify_image(&registry, &self.policy, &self.trusts, &request, &logs);
-        let VerifiedImage { verdict, release, .. } = Box::pin(check).await?;
+        // With its own type, this future is so deep that a caller who spawns it would exceed the compiler's recursion limit.
+        let check: BoxFuture<'_, _> =
+            Box::pin(verify_image(&registry, &self.policy, &self.trusts, &request, &logs));
+        let VerifiedImage { verdict, release, .. } = check.await?;
 
         match release {
             Some(release) => Ok(release.repository().at_digest(release.digest())),

@@ -35,7 +35,6 @@ declare -rA GROUP_TOOLS=(
     [packages]='act crane npm zip musl-gcc'
     [contract]='npm'
     [static]='musl-gcc arm64-gcc arm64-libc qemu'
-    [macos]='oldest-rust'
 )
 
 # Prints the tools of the current group, one a line.
@@ -218,6 +217,5 @@ run_group_static() {
 }
 
 run_group_macos() {
-    install_tools
     stage macos check_for_macos
 }

@@ -77,10 +77,10 @@ write_bed() {
     done | jq --slurp add >"$1"
 }
 
-# A virtual environment with the packages of a file: make_python_packages FILE [OPTION…]
+# A virtual environment with the packages of a file: make_python_packages FILE
 make_python_packages() {
     python3 -m venv "$made"
-    "$made/bin/pip" install -q --require-hashes --only-binary=:all: -r "$@"
+    "$made/bin/pip" install -q --require-hashes --only-binary=:all: -r "$1"
 }
 
 # The npm packages of a folder with a lock file: make_node_modules FOLDER
@@ -214,20 +214,9 @@ install_nix() {
     provide_peer "$1" "$made/programs/nix"
 }
 
-print_oldest_rust() {
-    sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml
-}
-
-# The Rust version of `Cargo.toml`, with the standard library for macOS.
-install_oldest_rust() {
-    local packages=({rust,rust-std-aarch64-apple-darwin}"=$(print_oldest_rust)")
-    made oldest-rust <(echo "${packages[@]}") -- make_conda_package "${packages[@]}"
-    provide_peer oldest-rust "$made/env/bin"
-}
-
-# install_python_packages NAME FILE [OPTION…]
+# install_python_packages NAME FILE
 install_python_packages() {
-    made "$1" "$2" <(python3 --version) -- make_python_packages "${@:2}"
+    made "$1" "$2" <(python3 --version) -- make_python_packages "$2"
 }
 
 # Provides the `node_modules` of a folder as a peer: install_node_modules NAME FOLDER
@@ -269,7 +258,6 @@ install_peer() {
         provide_peer "$1" "$made/$1"
         ;;
     base-images) install_base_images ;;
-    oldest-rust) install_oldest_rust ;;
     nix2container-data)
         made "$1" "$TOOLS"/go.{mod,sum} "$TOOLS/$1"/* -- make_nix2container_data
         provide_peer "$1" "$made/data"
@@ -293,8 +281,7 @@ install_peer() {
         provide_peer "$1" "$made/bin/$1"
         ;;
     aics-witness | aics-tlog)
-        # They require Python 3.12, and run with the 3.11 of Debian 12.
-        install_python_packages witness .ci/witness.txt --ignore-requires-python
+        install_python_packages witness .ci/witness.txt
         provide_peer "$1" "$made/bin/$1"
         ;;
     node-sigstore) install_node_modules "$1" "$SIGSTORE" ;;

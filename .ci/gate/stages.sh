@@ -17,7 +17,7 @@ print_tested_program() {
 
 check_toolchain() {
     local wanted have
-    wanted="$(print_oldest_rust)"
+    wanted="$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)"
     have="$(rustc --version | cut -d' ' -f2)"
     cargo --version
     rustc --version
@@ -280,15 +280,12 @@ release_on_arm64() {
     release_with "$scratch/quorate"
 }
 
-# All code, with the tests, has the right types for macOS and for the oldest supported Rust.
+# All code, with the tests, has the right types for macOS.
 check_for_macos() {
-    local rust stub=$PWD/.ci/stub-compiler
-    rust="$(<"$scratch/peers/oldest-rust")"
-    "$rust/rustc" --version
-    RUSTC="$rust/rustc" CC_aarch64_apple_darwin="$stub" AR_aarch64_apple_darwin="$stub" \
-        CARGO_TARGET_AARCH64_APPLE_DARWIN_RUSTFLAGS='-D warnings' \
-        "$rust/cargo" check --locked --workspace --all-targets --target aarch64-apple-darwin \
-        --target-dir "${CARGO_TARGET_DIR:-target}/oldest-rust"
+    local stub=$PWD/.ci/stub-compiler
+    rustup target add aarch64-apple-darwin
+    CC_aarch64_apple_darwin="$stub" AR_aarch64_apple_darwin="$stub" CARGO_TARGET_AARCH64_APPLE_DARWIN_RUSTFLAGS='-D warnings' \
+        cargo check --locked --workspace --all-targets --target aarch64-apple-darwin
 }
 
 # Installs each package of a release with its own installer, as NAME/bin/quorate: install_packages_of_release FOLDER

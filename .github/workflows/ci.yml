@@ -37,8 +37,8 @@ jobs:
       # The version is pinned, because a newer version may have more lints. publish.yml has it too.
       - name: Rust
         run: |
-          rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt
-          rustup default 1.95.0
+          rustup toolchain install 1.100.1 --profile minimal --component clippy,rustfmt
+          rustup default 1.100.1
       # The sandboxes of bubblewrap and Nix, and containerd without root, need user namespaces.
       - name: User namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0

@@ -16,7 +16,7 @@ concurrency:
 
 env:
   # The version that ci.yml tests.
-  RUST_VERSION: 1.95.0
+  RUST_VERSION: 1.100.1
 
 jobs:
   # Builds the program that signs and promotes: the last finished release. This job cannot write to the repository.

@@ -58,8 +58,8 @@ jobs:
           persist-credentials: false
       - name: Rust
         run: |
-          rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt
-          rustup default 1.95.0
+          rustup toolchain install 1.100.1 --profile minimal --component clippy,rustfmt
+          rustup default 1.100.1
       - name: A thousand seeds that no earlier run has played
         run: |
           first=$((100000 + 1000 * GITHUB_RUN_NUMBER))
@@ -108,8 +108,8 @@ jobs:
       - name: Rust and cargo-mutants
         if: inputs.all-mutants || steps.changes.outputs.found
         run: |
-          rustup toolchain install 1.95.0 --profile minimal
-          rustup default 1.95.0
+          rustup toolchain install 1.100.1 --profile minimal
+          rustup default 1.100.1
           cargo install --locked cargo-mutants@27.1.0
       - name: A test notices each mutant
         if: inputs.all-mutants || steps.changes.outputs.found

@@ -143,7 +143,7 @@ fn apply_help_page(
         ));
     };
 
-    let examples = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let examples = command.get_after_help().map_or_default(ToString::to_string);
     let example = extract_first_example(&examples);
     let mut command = command
         .mut_args(|arg| set_help_visibility(arg, page.main_arguments, is_short))
@@ -241,7 +241,7 @@ fn summarise_global_options(mut command: Command, global_args: &[Arg]) -> Comman
 
     let heading = format_heading("Options of every command");
     let names = names.join(", ");
-    let footer = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
+    let footer = command.get_after_long_help().map_or_default(ToString::to_string);
     command.after_long_help(format!(
         "{heading}\n  {names}\n  `quorate --help` describes them, and the variables for all options.\n\n{footer}"
     ))
@@ -292,7 +292,7 @@ fn render_command_list(command: &Command, groups: &[HelpGroup], is_short: bool) 
             let _ = writeln!(text, "  {}", names.join(", "));
         } else {
             for command in names.iter().filter_map(|name| command.find_subcommand(name)) {
-                let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+                let about = command.get_about().map_or_default(ToString::to_string);
                 let _ = writeln!(text, "  {:<12} {about}", command.get_name());
             }
         }

@@ -83,7 +83,7 @@ pub(super) fn hide_login(error: clap::Error) -> clap::Error {
     if error.context().any(|(_, value)| matches!(value, ContextValue::String(typed) if has_login(typed))) {
         // For other kinds of errors, this field has what the user typed.
         let option = error.get(ContextKind::InvalidArg).filter(|_| is_about_value);
-        let place = option.map(|name| format!(": `{name}`")).unwrap_or_default();
+        let place = option.map_or_default(|name| format!(": `{name}`"));
         return clap::Error::raw(
             error.kind(),
             format!(

@@ -248,7 +248,7 @@ impl MonitorArgs {
 fn to_monitor_error(round: &MonitorReport, unread_hint: &str) -> Option<Error> {
     let totals = round.describe_totals();
     if round.count_findings() > 0 {
-        let first_step = round.advise_login().map(|advice| format!("{advice}. ")).unwrap_or_default();
+        let first_step = round.advise_login().map_or_default(|advice| format!("{advice}. "));
         return Some(
             Error::refusal(totals)
                 .hint(format!("{first_step}`quorate explain CODE` has the fix of each finding")),

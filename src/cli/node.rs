@@ -44,7 +44,7 @@ const DEADLINE_MARGIN: Duration = Duration::from_millis(250);
 /// Time limit for the download of a trusted root, if there is a cached one.
 const TRUSTED_ROOT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Download the trusted root again after this time.
-const TRUSTED_ROOT_REFRESH_AFTER: Duration = Duration::from_secs(6 * 3_600);
+const TRUSTED_ROOT_REFRESH_AFTER: Duration = Duration::from_hours(6);
 
 /// Check images before containerd pulls them
 #[derive(Args)]

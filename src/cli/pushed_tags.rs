@@ -160,7 +160,7 @@ impl MissingIndex<'_> {
         let released = same_version.find(|other| is_version_tag(other));
         if pushed.0.contains(&candidate_tag) {
             let command = (self.for_candidate)(&candidate).filter(|_| candidate != *self.image)?;
-            let start = released.map(|other| format!("the registry has `{other}`, and ")).unwrap_or_default();
+            let start = released.map_or_default(|other| format!("the registry has `{other}`, and "));
             return Some(format!("{start}the candidate of this release is `{candidate_tag}`:\n{command}"));
         }
 

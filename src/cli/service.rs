@@ -68,7 +68,7 @@ impl TypedValueParser for SecretUrlParser {
             None => "it is not UTF-8".to_owned(),
         };
 
-        let option = arg.map(ToString::to_string).unwrap_or_default();
+        let option = arg.map_or_default(ToString::to_string);
         let message = format!(
             "invalid value for '{option}': {cause}; use a whole URL, such as `https://chat.example/hook`\n"
         );

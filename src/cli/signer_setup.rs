@@ -43,7 +43,7 @@ impl SignerSetup<'_> {
         session: &CommandSession,
     ) -> Result<(SigstoreTrust, SigningServices), Error> {
         let rule = self.policy.and_then(&find_rule);
-        let required = rule.map(TransparencyLevel::required_by).unwrap_or_default();
+        let required = rule.map_or_default(TransparencyLevel::required_by);
         if !self.signing.names_level_or_services() {
             if self.is_policy_unreviewed {
                 check_is_default_level(required)?;

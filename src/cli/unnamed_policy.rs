@@ -30,7 +30,7 @@ pub(super) async fn to_missing_policy_error(source: &PolicySource, session: &Com
             .hint(format!("run the command in the folder of `quorate.toml`, after `cd {folder}`"));
     }
 
-    let place = source.commit_files().map(|commit| format!(" in {}", commit.describe())).unwrap_or_default();
+    let place = source.commit_files().map_or_default(|commit| format!(" in {}", commit.describe()));
     Error::invalid_request(format!("there is no policy{place}")).hint(format!(
         "add `--policy FILE`, or run the command in the folder of `quorate.toml`. To create a policy:\n{}",
         format_new_policy_commands(None, session.repository.as_ref())

@@ -3,7 +3,7 @@
 use crate::cli::build_documented_command;
 
 fn collect_examples(command: &clap::Command, examples: &mut Vec<String>) {
-    let help = command.get_after_long_help().map(ToString::to_string).unwrap_or_default().replace("\\\n", "");
+    let help = command.get_after_long_help().map_or_default(ToString::to_string).replace("\\\n", "");
     examples.extend(help.lines().filter(|line| line.starts_with("  quorate ")).map(str::to_owned));
     command.get_subcommands().for_each(|subcommand| collect_examples(subcommand, examples));
 }

@@ -33,7 +33,7 @@ pub(super) fn generate_page() -> String {
         });
         for CodeExplanation { code, meaning, cause, fix, manual_section: manual } in topic.codes {
             let cause = if has_causes { format!(" {} |", cause.unwrap_or_default()) } else { String::new() };
-            let link = manual.map(|section| format!(" ([more](../{section}))")).unwrap_or_default();
+            let link = manual.map_or_default(|section| format!(" ([more](../{section}))"));
             let _ = writeln!(page, "| `{code}` | {meaning} |{cause} {fix}{link} |");
         }
     }

@@ -344,7 +344,7 @@ impl ImageInspector<'_> {
 
         let (statement_digest, signer) = proven.statement_digest_and_signer();
         let builder = policy.find_builder(signer);
-        let builder = builder.map(|builder| builder.name.clone()).unwrap_or_default();
+        let builder = builder.map_or_default(|builder| builder.name.clone());
         let time = proven.verified_time_range().map(|(first, _)| first);
         InspectedBundle {
             bundle,

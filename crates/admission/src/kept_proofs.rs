@@ -42,7 +42,7 @@ pub(super) async fn add_log_proofs(
 
     // If a read fails, the proofs are read again when they are needed.
     let attached = fetch_attached_proofs(registry, repository, parts.digest()).await.ok().flatten();
-    let attached = attached.map(parse_log_proofs).unwrap_or_default();
+    let attached = attached.map_or_default(parse_log_proofs);
 
     for log_rule in unproven_anchors {
         let mut proof_text = attached.iter().find(|proof| proves(proof, log_rule)).map(ToString::to_string);

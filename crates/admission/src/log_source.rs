@@ -75,7 +75,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
 
         let found =
             self.votes.get_or_fetch_votes(self.generation, &image.clone().into(), self.requester).await;
-        Ok(found.map(|found| found.image.proofs.clone()).unwrap_or_default())
+        Ok(found.map_or_default(|found| found.image.proofs.clone()))
     }
 
     async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {

@@ -61,7 +61,7 @@ impl NamespaceShare {
     pub(crate) fn reserve_place(&self, review_bytes: usize, image_count: usize) -> Option<QueuePlace<'_>> {
         let bytes = review_bytes + image_count * BYTES_PER_IMAGE;
         let add = |waiting: usize| (waiting < MAX_WAITING_BYTES).then_some(waiting + bytes);
-        self.waiting_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
+        self.waiting_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
         Some(QueuePlace { share: self, bytes })
     }
 }

@@ -22,7 +22,7 @@ const FILE_RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// How often logins are reloaded and the features of registries are detected again.
 const LOGIN_RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the near expiry of the certificate is announced. Kubernetes deletes an Event after an hour.
-const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_secs(30 * 60);
+const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_mins(30);
 
 /// Applies changed files to a running webhook.
 pub(super) struct WebhookReloader<'a> {

@@ -28,7 +28,7 @@ pub struct AdmissionRules {
 /// How many refresh periods fit into `stale`.
 const REFRESHES_PER_STALE_PERIOD: u32 = 24;
 const MIN_REFRESH_PERIOD: Duration = Duration::from_secs(1);
-const MAX_REFRESH_PERIOD: Duration = Duration::from_secs(60 * 60);
+const MAX_REFRESH_PERIOD: Duration = Duration::from_hours(1);
 
 impl AdmissionRules {
     /// Whether the policy judges the images of a repository. No other repository is ever contacted.

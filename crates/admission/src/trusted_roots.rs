@@ -15,9 +15,9 @@ use super::shared_read::SharedRead;
 use super::tuf_archive::TufCacheArchive;
 
 /// A running webhook fetches a trusted root again when its cache is older than this.
-const ROOT_REFRESH_AFTER: Duration = Duration::from_secs(6 * 3_600);
+const ROOT_REFRESH_AFTER: Duration = Duration::from_hours(6);
 /// How often the age and the expiry of the cache are checked.
-const ROOT_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
+const ROOT_CHECK_INTERVAL: Duration = Duration::from_mins(30);
 /// The cache is used if a TUF repository takes longer than this.
 pub(super) const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time limit of a second attempt, for a trusted root that is neither cached nor loaded.

@@ -125,7 +125,7 @@ impl ContainerdConfig {
         let config_path = Some(plugins.images.registry.config_path).filter(|path| !path.is_empty());
         Ok(Self {
             config_path: config_path.unwrap_or_else(|| DEFAULT_CONFIG_PATH.to_owned()),
-            folder: verifiers.map(|options| options.bin_dir.clone()).unwrap_or_default(),
+            folder: verifiers.map_or_default(|options| options.bin_dir.clone()),
             patience: timeout.unwrap_or_default(),
             max_verifiers: verifiers.and_then(|options| usize::try_from(options.max_verifiers).ok()),
             sandbox: plugins.images.pinned_images.sandbox,

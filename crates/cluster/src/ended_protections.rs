@@ -46,7 +46,7 @@ pub fn list_ended_protections(
         let change = PolicyChange { old: old_policy, new: new_policy, repository: &repository };
         let sentences = change.list_withdrawals(has_all_digests).into_iter();
         let sentences = sentences.chain(change.list_sequences()).chain(change.list_revocations());
-        let prefix = old_project.map(|name| format!("project `{name}`: ")).unwrap_or_default();
+        let prefix = old_project.map_or_default(|name| format!("project `{name}`: "));
         ended.extend(sentences.map(|sentence| format!("{prefix}{sentence}")));
     }
     ended
@@ -117,7 +117,7 @@ struct PolicyChange<'a> {
 
 impl PolicyChange<'_> {
     fn new_rules(&self) -> Vec<&ImageRule> {
-        self.new.map(|policy| policy.rules_for_repository(self.repository)).unwrap_or_default()
+        self.new.map_or_default(|policy| policy.rules_for_repository(self.repository))
     }
 
     /// With `has_all_digests`, the digests that the rules for other repositories withdraw must stay too.

@@ -120,7 +120,7 @@ fn to_item(decided: &DecidedImage<'_>) -> Value {
 /// Why an image may not run, with the next step.
 fn describe_error(DecidedImage { image_use, decision }: &DecidedImage<'_>) -> String {
     let ImageDecision { answer, reason, .. } = decision;
-    let next = answer.hint_text(&image_use.written).map(|next| format!("; next: {next}")).unwrap_or_default();
+    let next = answer.hint_text(&image_use.written).map_or_default(|next| format!("; next: {next}"));
     truncate_explanation(to_printable_line(&format!("{reason}{next}")))
 }
 

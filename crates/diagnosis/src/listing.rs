@@ -180,7 +180,7 @@ fn add_to_hash(hash: &mut Option<Context>, bytes: &[u8]) {
 }
 
 fn finish_hash(hash: Option<Context>) -> Fingerprint {
-    hash.map(|hash| to_fingerprint(Digest::from_hasher(hash))).unwrap_or_default()
+    hash.map_or_default(|hash| to_fingerprint(Digest::from_hasher(hash)))
 }
 
 /// The selected entries of a layer, or of several merged layers. A tar reader fills it.

@@ -344,7 +344,7 @@ fn explain_guessed_variant<'i>(
 ) -> String {
     let mut matching = images.into_iter().filter(|image| image.config.matches_platform(platform));
     let guess = matching.find_map(SourceImage::describe_guessed_variant);
-    guess.map(|guess| format!(". {guess}. {BOTH_VARIANTS_ADVICE}")).unwrap_or_default()
+    guess.map_or_default(|guess| format!(". {guess}. {BOTH_VARIANTS_ADVICE}"))
 }
 
 /// The platform that the tag or the descriptors of an image state. It must match the configuration.

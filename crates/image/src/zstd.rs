@@ -117,7 +117,7 @@ impl<W: Write> ZstdDecoder<W> {
                 self.needed_bytes = SKIPPABLE_START_BYTES;
             }
             ZstdFramePart::SkippableStart => {
-                let size = self.buffer.last_chunk().copied().map(u32::from_le_bytes).unwrap_or_default();
+                let size = self.buffer.last_chunk().copied().map_or_default(u32::from_le_bytes);
                 self.bytes_to_skip = usize::try_from(size).unwrap_or(usize::MAX);
                 self.begin_part(ZstdFramePart::Start, FRAME_START_BYTES);
             }

@@ -33,7 +33,7 @@ impl fmt::Display for FirstPolicy<'_> {
             "[[image]]\nrepository = \"{repository}\"\nplatforms = {platforms:?}\nquorum = {quorum}"
         )?;
         writeln!(f, "agree = \"image\" # builders must agree on the image; their archives may differ")?;
-        let sources = self.source.map(format_sources_line).unwrap_or_default();
+        let sources = self.source.map_or_default(format_sources_line);
         write!(f, "{sources}{}\n{}", self.releases.format_ref_lines(), self.releases.format_tag_rules())?;
 
         for (name, key) in &self.builders {

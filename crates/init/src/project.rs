@@ -302,7 +302,7 @@ impl ProjectSettings {
     }
 
     pub(crate) fn variant_suffix(&self) -> String {
-        self.variant.as_ref().map(|variant| format!("-{}", variant.as_str())).unwrap_or_default()
+        self.variant.as_ref().map_or_default(|variant| format!("-{}", variant.as_str()))
     }
 
     /// The tag that follows the newest release.

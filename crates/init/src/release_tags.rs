@@ -198,7 +198,7 @@ impl GitTagFormat {
             return self.format_tag(&prerelease.to_final_release().to_string());
         }
 
-        let highest = self.highest_version.as_ref().map(ToString::to_string).unwrap_or_default();
+        let highest = self.highest_version.as_ref().map_or_default(ToString::to_string);
         let next = highest.rsplit_once('.').and_then(|(line, last)| {
             let number = last.parse::<u64>().ok()?.checked_add(1)?;
             let width = last.len();

@@ -57,7 +57,7 @@ impl<'a> ReleaseRules<'a> {
     fn format_version_rules(&self) -> String {
         let git_tag = self.git_tags.format_tag("1.4.2");
         let prefix = keep_valid_prefix(self.image_tag_prefix);
-        let suffix = self.variant.map(|variant| format!("-{}", variant.as_str())).unwrap_or_default();
+        let suffix = self.variant.map_or_default(|variant| format!("-{}", variant.as_str()));
 
         let mut rules = format!(
             "# The git tag `{git_tag}` creates `{prefix}1.4.2{suffix}`, which never moves. The other tags follow the newest release.\n"

@@ -308,7 +308,7 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
     async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
         let quorate_types::oci::TagOrDigest::Digest(digest) = &image.target else { return Ok(Vec::new()) };
         let found = fetch_attached_proofs(&self.context.registry, &image.repository, *digest).await?;
-        Ok(found.map(parse_log_proofs).unwrap_or_default())
+        Ok(found.map_or_default(parse_log_proofs))
     }
 
     async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
@@ -337,7 +337,7 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
 
 /// The log proofs in a manifest that is attached to an image. Invalid ones are left out.
 pub fn parse_log_proofs(manifest: Vec<u8>) -> Vec<InclusionProof> {
-    let layers = Manifest::parse(manifest).map(|manifest| manifest.layers).unwrap_or_default();
+    let layers = Manifest::parse(manifest).map_or_default(|manifest| manifest.layers);
     let proofs = layers.into_iter().filter(|layer| layer.media_type == LOG_PROOF);
     proofs.filter_map(|layer| parse_log_proof(&layer.data?)).collect()
 }

@@ -11,7 +11,7 @@ use tokio::process::Command;
 use crate::programs::{command_with_umask, read_nul_separated_output, run_for_text};
 use crate::removal::force_remove_folder;
 
-const FETCH_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+const FETCH_TIMEOUT: Duration = Duration::from_mins(30);
 /// Git hosts also serve the commits of pull requests, under other refs.
 pub(crate) const FETCHED_REFS: [&str; 2] = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
 

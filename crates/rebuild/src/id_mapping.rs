@@ -55,7 +55,7 @@ impl IdMapping {
         let install = describe_missing_programs();
         if users.is_empty() || groups.is_empty() {
             let line = format!("{name}:{}:{USUAL_ID_COUNT}", find_first_free_id(&files));
-            let install = install.map(|install| format!(", and {install}")).unwrap_or_default();
+            let install = install.map_or_default(|install| format!(", and {install}"));
             return Self::Unassigned {
                 fix: format!("add the line `{line}` to /etc/subuid and /etc/subgid{install}"),
             };

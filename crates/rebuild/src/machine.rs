@@ -107,7 +107,7 @@ impl BuildMachine {
     pub fn find_flake_folder(&self, job: &RebuildJob) -> String {
         let BuildRecipe::Flake(flake) = &self.recipe else { return String::new() };
         let installable = flake.select_installable(job.system, job.target.as_deref());
-        installable.map(|found| found.for_system(job.system).folder().to_owned()).unwrap_or_default()
+        installable.map_or_default(|found| found.for_system(job.system).folder().to_owned())
     }
 
     /// Checks that this machine can build, isolated from the key.

@@ -36,7 +36,7 @@ pub(crate) const NETWORK_VARIABLES: [&str; 8] = [
 /// It gets the limit of open files that `quorate` has inherited, because programs that use `select` can fail with a
 /// higher limit.
 pub(crate) fn command_with_umask(program: &str) -> Command {
-    let restore_limit = inherited_limit().map(|limit| format!("ulimit -Sn {limit} && ")).unwrap_or_default();
+    let restore_limit = inherited_limit().map_or_default(|limit| format!("ulimit -Sn {limit} && "));
     let mut command = new_command("/bin/sh");
     command.args(["-c", &format!("{restore_limit}{UMASK_SCRIPT}"), program]);
     command

@@ -166,8 +166,7 @@ fn render_log_status(text: &mut String, status: &ReleaseLogStatus) {
 
     for (index, (release, repository)) in releases.iter().enumerate().rev().take(MAX_SHOWN_RELEASES) {
         let repository = repository.as_ref().map_or("unknown repository".to_owned(), ToString::to_string);
-        let git_ref =
-            release.git_ref().map(|git_ref| format!(", {}", to_printable_line(git_ref))).unwrap_or_default();
+        let git_ref = release.git_ref().map_or_default(|git_ref| format!(", {}", to_printable_line(git_ref)));
         let state = if index < *settled { "" } else { " (new: tags may still move)" };
         let commit = format_commit(release.commit(), release.sequence());
         let _ = writeln!(text, "  {index:>4}  {repository}{state}");

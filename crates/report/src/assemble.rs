@@ -59,7 +59,7 @@ pub struct AssembledIndex {
 impl AssembledIndex {
     fn platform_entries(&self) -> impl Iterator<Item = (String, &Descriptor, &ImageLocation)> {
         self.index.manifests.iter().zip(&self.sources).map(|(child, source)| {
-            (child.platform.as_ref().map(Platform::to_string).unwrap_or_default(), child, source)
+            (child.platform.as_ref().map_or_default(Platform::to_string), child, source)
         })
     }
 

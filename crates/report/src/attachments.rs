@@ -83,10 +83,8 @@ impl AttachmentIdentity {
             (None, [], None) => (if self.digest.is_some() { "artifact" } else { "referrers" }).to_owned(),
         };
 
-        let digest =
-            self.digest.map(|digest| format!(" {}", format_short_digest(digest))).unwrap_or_default();
-        let subject =
-            self.subject.map(|subject| format!(" of {}", format_short_digest(subject))).unwrap_or_default();
+        let digest = self.digest.map_or_default(|digest| format!(" {}", format_short_digest(digest)));
+        let subject = self.subject.map_or_default(|subject| format!(" of {}", format_short_digest(subject)));
         format!("{}{digest}{subject}", text::truncate_explanation(to_printable_line(&kind)))
     }
 

@@ -244,8 +244,7 @@ fn describe_mismatch(mismatch: &BuildMismatch) -> String {
     }
 
     let compared = mismatch.comparison.as_ref();
-    let differences =
-        compared.map(|found| describe_differences(found, ["pushed", "built "])).unwrap_or_default();
+    let differences = compared.map_or_default(|found| describe_differences(found, ["pushed", "built "]));
     // Beside the files and fields, the digests of the two configurations add nothing.
     if mismatch.reason == BuildMismatchCode::ConfigDiffers.code() && !differences.is_empty() {
         return differences;

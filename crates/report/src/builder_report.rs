@@ -156,7 +156,7 @@ impl BuilderReports {
         }
 
         let describe = |(BuilderReport { progress, time }, platforms): (BuilderReport, Vec<String>)| {
-            let reason = progress.reason().map(|reason| format!(" after `{reason}`")).unwrap_or_default();
+            let reason = progress.reason().map_or_default(|reason| format!(" after `{reason}`"));
             let is_about_all = platforms.len() == votes.len();
             let place = if is_about_all {
                 String::new()

@@ -69,7 +69,7 @@ impl CausesText<'_> {
     }
 
     fn add_unexplained(&mut self, group: &CauseGroup) {
-        let layer = group.layer.map(|layer| format!("{layer}: ")).unwrap_or_default();
+        let layer = group.layer.map_or_default(|layer| format!("{layer}: "));
         let programs = group.entries.iter().filter(|entry| entry.is_program).count();
         let printed = group.entries.len().min(programs + PRINTED_UNEXPLAINED_FILES);
 

@@ -268,7 +268,7 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
     let mut sentences: Vec<(Vec<String>, VoteRemark)> = Vec::new();
     for row in &verdict.platforms {
         for cell in row.cells.iter().filter(has_remark) {
-            let reason = cell.reason.map(|reason| format!("{reason}: ")).unwrap_or_default();
+            let reason = cell.reason.map_or_default(|reason| format!("{reason}: "));
             let text = format!("{}: {reason}{}", cell.builder, cell.detail.as_deref().unwrap_or_default());
             let disagreement = find_disagreement(row, cell);
 
@@ -308,7 +308,7 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
 fn describe_other_dissent(
     OtherDissent { version, commit, platform, builder, reason, .. }: &OtherDissent,
 ) -> String {
-    let version = version.as_ref().map(|version| format!("version {version}, ")).unwrap_or_default();
+    let version = version.as_ref().map_or_default(|version| format!("version {version}, "));
     format!(
         "{platform} {builder}: {reason}: dissents about another release of this image: {version}commit {:.8}",
         commit.as_str()

@@ -219,11 +219,9 @@ fn describe_statement(bundle: &InspectedBundle, builder: &str) -> String {
             let kind = if statement.claim == StatementClaim::Build { "vote" } else { "dissent" };
             let git_tag =
                 statement.build.git_ref.as_deref().and_then(|git_ref| git_ref.strip_prefix("refs/tags/"));
-            let git_tag = git_tag.map(|name| format!("{name}, ")).unwrap_or_default();
-            let source =
-                statement.build.source_uri.as_ref().map(|uri| format!(", source {uri}")).unwrap_or_default();
-            let target =
-                statement.build.target.as_ref().map(|name| format!("target {name}, ")).unwrap_or_default();
+            let git_tag = git_tag.map_or_default(|name| format!("{name}, "));
+            let source = statement.build.source_uri.as_ref().map_or_default(|uri| format!(", source {uri}"));
+            let target = statement.build.target.as_ref().map_or_default(|name| format!("target {name}, "));
             format!(
                 "{kind} of {builder}, {git_tag}{target}{}{source}",
                 format_commit(&statement.build.commit, statement.build.sequence)

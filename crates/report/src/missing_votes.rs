@@ -88,7 +88,7 @@ fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow, gap: &PlatformGap) 
 }
 
 fn describe_rejected_vote(cell: &BuilderCell) -> String {
-    let reason = cell.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+    let reason = cell.reason.map_or_default(|reason| format!(" ({reason})"));
     format!("{}{reason}", to_printable_line(&cell.builder))
 }
 

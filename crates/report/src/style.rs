@@ -32,7 +32,7 @@ pub struct TextStyle {
 impl TextStyle {
     /// `text` in the colour of a result, if there are colours.
     pub(crate) fn paint(self, tone: impl Into<Option<ResultTone>>, text: &str) -> String {
-        self.apply(tone.into().map(ResultTone::style).unwrap_or_default(), text)
+        self.apply(tone.into().map_or_default(ResultTone::style), text)
     }
 
     pub(crate) fn bold(self, text: &str) -> String {

@@ -78,8 +78,7 @@ fn render_summary(results: &[ImageVerifyResult], style: TextStyle) -> String {
         approved += usize::from(tone == ResultTone::Good);
 
         let image = shorten_digests(&reference.to_string());
-        let version =
-            result.as_ref().map(|verified| format_version_suffix(&verified.verdict)).unwrap_or_default();
+        let version = result.as_ref().map_or_default(|verified| format_version_suffix(&verified.verdict));
         let _ = writeln!(lines, "  {} {image}{version}", style.paint(tone, label));
     }
 

@@ -98,7 +98,7 @@ pub fn find_most_severe_result(results: &[ImageVerifyResult]) -> Option<&ImageVe
 
 /// The version of the release, for the end of a line. Empty if the votes state none.
 pub fn format_version_suffix(verdict: &Verdict) -> String {
-    verdict.version.as_ref().map(|version| format!(" (version {version})")).unwrap_or_default()
+    verdict.version.as_ref().map_or_default(|version| format!(" (version {version})"))
 }
 
 pub(crate) fn format_vote_count(row: &PlatformRow) -> String {

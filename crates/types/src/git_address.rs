@@ -192,7 +192,7 @@ impl GitAddress {
         let path = &self.path;
         let Some(GitServer { scheme, host, .. }) = &self.server else { return path.clone() };
 
-        let login = login.map(|login| format!("{login}@")).unwrap_or_default();
+        let login = login.map_or_default(|login| format!("{login}@"));
         match GitScheme::OF_URLS.iter().find(|(known, ..)| known == scheme) {
             Some((_, prefix, _)) => format!("{prefix}{login}{host}{path}"),
             None => format!("{login}{host}:{path}"),

@@ -19,7 +19,7 @@ const SHOWN_DIGITS: usize = 12;
 pub fn version_with_commit(_: TokenStream) -> TokenStream {
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
     let commit = find_commit(&root, env::var(COMMIT_VARIABLE).ok().as_deref());
-    let suffix = commit.as_ref().map(|commit| format!(" ({})", commit.short_id)).unwrap_or_default();
+    let suffix = commit.as_ref().map_or_default(|commit| format!(" ({})", commit.short_id));
     // Cargo compiles a crate again if a variable or a file changes that the compiler has read.
     let watched: Vec<String> = commit
         .iter()

@@ -210,8 +210,7 @@ impl AttestArgs {
             TagOrDigest::Tag(tag) => NixSystem::from_tag_suffix(tag.as_str()),
             TagOrDigest::Digest(_) => None,
         };
-        let rules =
-            policy.map(|policy| policy.rules_for_repository(&self.image.repository)).unwrap_or_default();
+        let rules = policy.map_or_default(|policy| policy.rules_for_repository(&self.image.repository));
         let systems: BTreeSet<NixSystem> = match self.build.system.or(of_tag) {
             Some(system) => [system].into(),
             None => rules.iter().flat_map(|rule| rule.required.values().copied()).collect(),

@@ -55,7 +55,7 @@ pub(super) fn format_anchor(arg: &Arg, prefix: &str) -> String {
 /// The list item that describes an argument or an option.
 pub(super) fn format_argument(arg: &Arg, anchor_prefix: &str) -> String {
     let anchor = format_anchor(arg, anchor_prefix);
-    let short = arg.get_short().map(|letter| format!("-{letter}, ")).unwrap_or_default();
+    let short = arg.get_short().map_or_default(|letter| format!("-{letter}, "));
     let mut item = format!("\n- <a id=\"{anchor}\"></a>[`{short}{arg}`](#{anchor})\n");
 
     let help = arg.get_long_help().or(arg.get_help()).unwrap().to_string();

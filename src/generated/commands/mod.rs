@@ -70,7 +70,7 @@ fn format_command(command: &Command, anchor_prefix: &str, shared: &SharedOptions
     let level = if anchor_prefix.is_empty() { "#" } else { "##" };
     let mut text = format!("{level} {}\n\n{}.\n", command.get_bin_name().unwrap(), format_about(command));
 
-    let footer = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
+    let footer = command.get_after_long_help().map_or_default(ToString::to_string);
     let (examples, notes): (Vec<&str>, Vec<&str>) =
         footer.split("\n\n").partition(|paragraph| paragraph.starts_with("Example"));
     let notes = format_footer(&notes.join("\n\n"));
@@ -96,7 +96,7 @@ fn format_command(command: &Command, anchor_prefix: &str, shared: &SharedOptions
     let usage = command.clone().render_usage().to_string();
     let _ =
         writeln!(text, "```\n\n{level}# Usage\n\n```text\n{}\n```", usage.strip_prefix("Usage: ").unwrap());
-    let long_about = command.get_long_about().map(ToString::to_string).unwrap_or_default();
+    let long_about = command.get_long_about().map_or_default(ToString::to_string);
     for paragraph in long_about.split("\n\n").skip(1) {
         let _ = writeln!(text, "\n{}", escape_prose(paragraph));
     }

@@ -121,7 +121,7 @@ impl ReleaseLogKeys {
                 && (is_recently_witnessed(log, log_rule) || self.find_key(log_rule).is_none())
             {
                 // The log needs no renewal, or this run has no key to renew it.
-                let notes = writer.map(|writer: ReleaseLogWriter<'_>| writer.notes).unwrap_or_default();
+                let notes = writer.map_or_default(|writer: ReleaseLogWriter<'_>| writer.notes);
                 return Ok(WrittenReleaseLog {
                     log: stored.log,
                     index: Some(index),
@@ -323,7 +323,7 @@ fn changed_log_error(log_rule: &ReleaseLogRule) -> Error {
 
 fn witness_conflict_error(log_rule: &ReleaseLogRule, witnessed_size: Option<u64>, size: usize) -> Error {
     let key = log_rule.key();
-    let size_text = witnessed_size.map(|count| format!(" with {count} releases")).unwrap_or_default();
+    let size_text = witnessed_size.map_or_default(|count| format!(" with {count} releases"));
 
     Error::undecided(format!(
         "a witness has seen another history{size_text} of the log `{key}`; the registry returned one with \

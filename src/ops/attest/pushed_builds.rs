@@ -180,6 +180,6 @@ fn list_expected_platforms(
         return BTreeSet::from([system.platform()]);
     }
 
-    let rules = policy.map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
+    let rules = policy.map_or_default(|policy| policy.rules_for_repository(repository));
     rules.iter().flat_map(|rule| rule.platforms()).map(|(platform, _)| platform.clone()).collect()
 }

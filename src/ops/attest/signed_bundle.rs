@@ -69,7 +69,7 @@ pub(crate) async fn attach_signed_vote(
     let signer = attestation.signer();
     let repository = &request.image.repository;
     let vote_repository = &request.vote_repository;
-    let rules = request.policy.map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
+    let rules = request.policy.map_or_default(|policy| policy.rules_for_repository(repository));
     let is_former_name = rules.iter().any(|rule| rule.accepts_statement_name(&statement.name, repository));
     if statement.name != *repository && !is_former_name {
         let detail = format!("it is for `{}`, not for `{repository}`", statement.name);

@@ -67,13 +67,13 @@ struct SystemBuildOptions<'a> {
 impl VotedRelease {
     pub(crate) fn new(image: &Reference, policy: Option<&Policy>) -> Self {
         let repository = &image.repository;
-        let rules = policy.map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
+        let rules = policy.map_or_default(|policy| policy.rules_for_repository(repository));
         let names = rules.iter().copied().flat_map(ImageRule::accepted_names);
 
         Self {
             repositories: names.chain([repository]).cloned().collect(),
             sources: rules.iter().flat_map(|rule| rule.sources.iter().cloned()).collect(),
-            git_tags: policy.map(|policy| policy.git_tags_for(repository)).unwrap_or_default(),
+            git_tags: policy.map_or_default(|policy| policy.git_tags_for(repository)),
             rules: rules.into_iter().cloned().collect(),
             candidate_tag: match &image.target {
                 TagOrDigest::Tag(tag) => Some(tag.clone()),
@@ -329,7 +329,7 @@ impl<'a> VoteInputs<'a> {
 
     /// The systems of the pushed images and of the options, each once.
     fn list_systems(&self) -> Vec<NixSystem> {
-        let pushed = self.pushed.as_ref().map(PushedBuilds::list_systems).unwrap_or_default();
+        let pushed = self.pushed.as_ref().map_or_default(PushedBuilds::list_systems);
         let mut stated = self.stated.list_systems();
         stated.retain(|system| !pushed.contains(system));
         [pushed, stated].concat()

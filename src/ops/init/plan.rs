@@ -278,9 +278,7 @@ fn build_project(
         .with_signing_config(uses_file(SIGNING_CONFIG_PATH))
         .with_variant(request.variant.clone(), settings.latest_tag.clone())
         .with_description(settings.description.clone())
-        .with_existing_workflows(
-            request.earlier.as_ref().map(EarlierSetup::classify_workflow).unwrap_or_default(),
-        )
+        .with_existing_workflows(request.earlier.as_ref().map_or_default(EarlierSetup::classify_workflow))
         .with_transparency(request.transparency)
         .with_image_tag_prefix(&settings.image_tag_prefix.value))
 }

@@ -209,7 +209,7 @@ impl InitSettings {
         }
 
         let prefix = &self.image_tag_prefix.value;
-        let suffix = request.variant.as_ref().map(|name| format!("-{}", name.as_str())).unwrap_or_default();
+        let suffix = request.variant.as_ref().map_or_default(|name| format!("-{}", name.as_str()));
         let versions = ["1.4.2", "1.4", "1"].map(|version| format!("{prefix}{version}{suffix}, "));
         let derived = self.image_tag_prefix.with_value(versions.concat() + &self.latest_tag);
         row(derived, vec![(SettingOption::ImageTags, format!("{prefix}{{version}}"))])
@@ -342,7 +342,7 @@ async fn fetch_latest_tag(
         Err(_) => (LatestTagState::Unknown, Vec::new()),
         Ok(None) => (LatestTagState::Absent, Vec::new()),
         Ok(Some(manifest)) => {
-            let children = ImageIndex::parse(manifest.bytes).map(|index| index.manifests).unwrap_or_default();
+            let children = ImageIndex::parse(manifest.bytes).map_or_default(|index| index.manifests);
             // BuildKit gives its attestations the platform `unknown/unknown`.
             let platforms = children.into_iter().filter_map(|child| child.platform);
             (

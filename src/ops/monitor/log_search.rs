@@ -169,7 +169,7 @@ async fn find_logged_uri(
     let first = before.saturating_sub(shard.before).saturating_sub(URI_PROBE_ENTRIES);
     for part in reader.batches(first, first + URI_PROBE_ENTRIES) {
         for entry in reader.fetch_entries(shard, part).await? {
-            let signers = entry::parse_log_entry(&entry).map(|(_, signers)| signers).unwrap_or_default();
+            let signers = entry::parse_log_entry(&entry).map_or_default(|(_, signers)| signers);
             for certificate in signers {
                 let LogEntrySigner::Certificate(certificate) = certificate else { continue };
                 if let Ok(CertificateIdentity { san: name @ SubjectAlternativeName::Uri(_), .. }) =

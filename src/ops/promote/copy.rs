@@ -22,7 +22,7 @@ use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_vot
 /// The digests of an image, and of its manifests if it is an index.
 pub(super) fn list_manifests(image: &RawManifest) -> Vec<Digest> {
     // The verdict refuses an index that is malformed or too long.
-    let children = ImageIndex::parse(image.bytes.clone()).map(|index| index.manifests).unwrap_or_default();
+    let children = ImageIndex::parse(image.bytes.clone()).map_or_default(|index| index.manifests);
     children.into_iter().take(MAX_INDEX_MANIFESTS).map(|child| child.digest).chain([image.digest]).collect()
 }
 

@@ -334,7 +334,7 @@ impl PromotionRun<'_> {
         let repository = self.request.destination();
         let rules = self.context.policy.rules_for_repository(repository);
         let search = PreviousReleaseSearch::for_approval(&rules, &current.tag, approval);
-        let tags = search.map(|search| search.list_version_tags(listed)).unwrap_or_default();
+        let tags = search.map_or_default(|search| search.list_version_tags(listed));
         let Some(previous) = self.find_tag_of_same_image(current, tags).await? else { return Ok(None) };
 
         // The votes for the position do not show this: they leave out unreadable repositories, and an image without an index.

@@ -50,8 +50,7 @@ async fn prepare_and_send_image(
 
     let mut destinations = Vec::new();
     for (repository, tags) in &request.targets {
-        let rules =
-            request.policy.as_ref().map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
+        let rules = request.policy.as_ref().map_or_default(|policy| policy.rules_for_repository(repository));
         let mut candidates = Vec::new();
         for tag in tags {
             let tag = add_platform_suffix(tag, request.suffix, system, &config)?;

@@ -57,8 +57,9 @@ impl StatusRun<'_> {
         }
 
         (promotion.command, promotion.completing_command, promotion.rollback_command) = limited
-            .map(|limited| (limited.command, limited.completing_command, limited.rollback_command))
-            .unwrap_or_default();
+            .map_or_default(|limited| {
+                (limited.command, limited.completing_command, limited.rollback_command)
+            });
     }
 }
 

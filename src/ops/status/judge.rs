@@ -83,7 +83,7 @@ impl StatusRun<'_> {
     ) -> Result<Vec<Digest>, Error> {
         let registry = self.context.registry.with_memory_share(shares);
         let root = fetch_required_manifest(&registry, &repository.at_digest(image.digest)).await?;
-        let children = ImageIndex::parse(root.bytes).map(|index| index.manifests).unwrap_or_default();
+        let children = ImageIndex::parse(root.bytes).map_or_default(|index| index.manifests);
         Ok(children.iter().map(|child| child.digest).collect())
     }
 

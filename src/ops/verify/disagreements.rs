@@ -210,6 +210,6 @@ async fn compare_with_other_result(
 }
 
 fn not_in_registry_difference(what: &str, digest: Option<Digest>) -> BuildDifference {
-    let named = digest.map(|digest| digest.to_string()).unwrap_or_default();
+    let named = digest.map_or_default(|digest| digest.to_string());
     unknown_difference(what, format!("{named} is not in the registry: let the builder push its image"))
 }

@@ -319,8 +319,7 @@ fn count_pull(
     limit: usize,
     remaining: &AtomicUsize,
 ) -> Response<Bytes> {
-    let take_pull =
-        || remaining.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |count| count.checked_sub(1));
+    let take_pull = || remaining.try_update(Ordering::SeqCst, Ordering::SeqCst, |count| count.checked_sub(1));
     if is_get && response.status().is_success() && take_pull().is_err() {
         return to_response(
             &CannedResponse::registry_error(429, "TOOMANYREQUESTS").header("retry-after", "21600"),

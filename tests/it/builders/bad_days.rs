@@ -86,7 +86,7 @@ impl Project {
     }
 
     fn run_round(&self) -> ProgramOutput {
-        let since = self.since.as_ref().map(|time| format!("--since {time}")).unwrap_or_default();
+        let since = self.since.as_ref().map_or_default(|time| format!("--since {time}"));
         self.run(&format!(
             "quorate rebuild --policy quorate.toml --key basement.key --state basement {since}"
         ))

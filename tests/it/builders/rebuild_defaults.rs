@@ -63,7 +63,7 @@ fn an_old_nix_builds_for_no_vote() {
     let commit = publish_and_vote(&project, "v1.0.0");
     let script = project.read("bin/nix");
     let install = |version: &str| {
-        project.env.write("bin/nix", script.replace("(Nix) ${NIX_FAKE_VERSION-2.34.0}", version))
+        project.env.write("bin/nix", script.replace("(Nix) ${NIX_FAKE_VERSION-2.34.0}", version));
     };
 
     for (version, name) in [("(Nix) 2.19.7", "Nix 2.19.7"), ("(Lix, like Nix) 2.93.3", "Lix 2.93.3")] {

@@ -12,7 +12,7 @@ use super::steps::{LINE_RULES, preview_and_promote, promote_by_hand, promote_wit
 fn tag_results(report: &Value) -> Vec<String> {
     let tags = report["tags"].as_array().unwrap().iter();
     let tags = tags.map(|tag| {
-        let reason = tag["reason"].as_str().map(|reason| format!(" {reason}")).unwrap_or_default();
+        let reason = tag["reason"].as_str().map_or_default(|reason| format!(" {reason}"));
         format!("{} {}{reason}", tag["tag"].as_str().unwrap(), tag["action"].as_str().unwrap())
     });
     tags.collect()

@@ -77,9 +77,8 @@ async fn a_retry_merges_its_proof_with_the_proof_of_another_job() {
     let bed = start_registry(true);
     let subject = push_subject(&bed);
     let repository = repository(&bed);
-    let list_layers = |bytes: Option<Vec<u8>>| {
-        bytes.map(|bytes| Manifest::parse(bytes).unwrap().layers).unwrap_or_default()
-    };
+    let list_layers =
+        |bytes: Option<Vec<u8>>| bytes.map_or_default(|bytes| Manifest::parse(bytes).unwrap().layers);
     let proofs = [b"one", b"two"]
         .map(|text| Descriptor { data: Some(text.to_vec()), ..Descriptor::from_content(LOG_PROOF, text) });
 

@@ -179,7 +179,7 @@ fn only_trusted_certificates_are_accepted() {
 /// Guides for private registries create such self-signed certificates.
 #[test]
 fn a_self_signed_certificate_is_trusted_only_for_itself() {
-    let (name, day) = ("registry.example", Duration::from_secs(24 * 60 * 60));
+    let (name, day) = ("registry.example", Duration::from_hours(24));
     let (env, now) = (start_env(), SystemTime::now());
     let (own, other) = (TlsAuthority::self_signed(name), TlsAuthority::self_signed(name));
     // The certificate of the server, the trusted certificate, the requested

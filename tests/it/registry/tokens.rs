@@ -13,7 +13,7 @@ async fn a_token_covers_a_bounded_number_of_repositories() {
     for (count, digits, expected_scopes) in
         [(16, 4, vec![16]), (17, 4, vec![16; 2]), (1000, 4, vec![16; 63]), (20, 195, vec![10; 2])]
     {
-        let bed = start_bearer_registry(Duration::from_secs(3000), Duration::ZERO);
+        let bed = start_bearer_registry(Duration::from_mins(50), Duration::ZERO);
         let registry = logged_in_client(&bed);
         let repositories: Vec<Repository> = (0..count)
             .map(|number| format!("{}/acme/{number:0digits$}", bed.host()).parse().unwrap())

@@ -111,7 +111,7 @@ impl Form<'_> {
 
     fn collect_kinds(&self, kinds: &mut BTreeSet<String>, what: &mut BTreeSet<String>) {
         for schema in &self.all {
-            let values = schema["enum"].as_array().map(Vec::as_slice).unwrap_or_default();
+            let values = schema["enum"].as_array().map_or_default(Vec::as_slice);
             for value in values.iter().chain(schema.get("const")) {
                 kinds.insert(json_type(value).to_owned());
                 what.extend((!value.is_null()).then(|| value.to_string()));

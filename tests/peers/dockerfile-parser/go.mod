@@ -1,7 +1,7 @@
 // BuildKit's parser of Dockerfiles, in the version that `init` requires.
 module quorate.dev/tests/peers/dockerfile-parser
 
-go 1.26.8
+go 1.27
 
 require github.com/moby/buildkit v0.35.1
 

@@ -1,7 +1,7 @@
 // crictl, which conda-forge does not have. It is not in `../tools`, because only the stage `kubernetes` needs it.
 module quorate.dev/tests/peers/kubernetes
 
-go 1.26.6
+go 1.27
 
 tool sigs.k8s.io/cri-tools/cmd/crictl
 

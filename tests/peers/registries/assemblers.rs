@@ -130,7 +130,7 @@ fn bundles_are_found(registry: &RealRegistry, client: Peer, program: &Path) {
         let listed: Value = serde_json::from_slice(&printed).unwrap();
         // oras and regctl each have their own name for the list.
         let listed = [&listed["referrers"], &listed["descriptors"]].into_iter().find_map(Value::as_array);
-        let listed = listed.map(Vec::as_slice).unwrap_or_default().iter();
+        let listed = listed.map_or_default(Vec::as_slice).iter();
         let mut digests: Vec<_> = listed.map(|entry| entry["digest"].clone()).collect();
         digests.sort_by_key(Value::to_string);
         digests

@@ -2,7 +2,7 @@
 // dependencies are compiled once.
 module quorate.dev/tests/peers/tools
 
-go 1.26.8
+go 1.27
 
 // `ct-log`, `image-spec` and `log-entries` are folders of this module. Some programs were not available (403 from the
 // module proxy), and others take their place:
@@ -10,7 +10,8 @@ go 1.26.8
 //   - `ct-log`, which runs Trillian (RFC 6962), for the tiled certificate logs tesseract, sunlight and itko
 //
 // conda-forge has cosign 3.0.4, whose log entries rekor-tiles 2.3 refuses, and oras 1.2.3, which creates no indexes.
-// rekor-tiles 2.4 and timestamp-authority 2.1.4 require Go 1.27. Gitea's runner has no tagged version under this path.
+// Later versions of rekor-tiles and timestamp-authority need modules that were not available either. Gitea's runner has no
+// tagged version under this path.
 tool (
 	gitea.com/gitea/runner
 	github.com/containerd/containerd/v2/cmd/containerd

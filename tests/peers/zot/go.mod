@@ -1,8 +1,8 @@
 // zot without its extensions, in a module of its own because of its many dependencies. The version is a commit of October
-// 2024: the tags of zot 2 are no versions of this module, and `zotregistry.dev/zot/v2` requires Go 1.27.
+// 2024: the tags of zot 2 are no versions of this module, and `zotregistry.dev/zot/v2` was not available (403 from the module proxy).
 module quorate.dev/tests/peers/zot
 
-go 1.24
+go 1.27
 
 tool zotregistry.dev/zot/cmd/zot
 

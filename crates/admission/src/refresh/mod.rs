@@ -36,7 +36,7 @@ use super::vote_cache::{
 };
 
 /// If the cluster cannot be listed, an image counts as used for this long after its last request.
-const ASSUME_USED_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const ASSUME_USED_FOR: Duration = Duration::from_hours(30 * 24);
 /// The longest pause between two rounds.
 const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest pause between two images of a registry that are both due.

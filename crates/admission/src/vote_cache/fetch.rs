@@ -250,7 +250,7 @@ impl VoteCache {
         for proof in earlier.iter().flat_map(|earlier| kept_proofs::log_proof_parts(&earlier.parts)) {
             parts.add_child(proof.clone());
         }
-        let kept_bundles = earlier.map(|earlier| earlier.parts.bundles).unwrap_or_default();
+        let kept_bundles = earlier.map_or_default(|earlier| earlier.parts.bundles);
         let kept_digests: BTreeSet<Digest> = kept_bundles.keys().copied().collect();
 
         let expected = build_requirements(&rules.policy, repository, None, None, VerdictPurpose::Verify)?;

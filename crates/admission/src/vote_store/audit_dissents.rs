@@ -72,7 +72,7 @@ async fn store_dissent(
     let name = image_entry_name(hash_reference(image));
     let current: Option<VoteStoreObject> = client.get(entries, &name).await?;
     let content = current.as_ref().and_then(VoteStoreObject::decode_content).unwrap_or_default();
-    let stored_bundles = KeptVotes::parse(&content).map(|kept| kept.parts.bundles).unwrap_or_default();
+    let stored_bundles = KeptVotes::parse(&content).map_or_default(|kept| kept.parts.bundles);
 
     let location = (&image.repository).into();
     let index = fetch_required_manifest(&context.registry, image).await?;

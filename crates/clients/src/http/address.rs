@@ -78,8 +78,7 @@ impl NetworkScope {
                 let port = url.port_or_known_default().unwrap_or(443);
                 let scopes: Vec<Self> = (name, port)
                     .to_socket_addrs()
-                    .map(|addresses| addresses.map(|a| Self::from_address(a.ip())).collect())
-                    .unwrap_or_default();
+                    .map_or_default(|addresses| addresses.map(|a| Self::from_address(a.ip())).collect());
                 [Self::LinkLocalOrReserved, Self::Loopback, Self::Private]
                     .into_iter()
                     .find(|scope| scopes.contains(scope))

@@ -192,7 +192,7 @@ pub enum RegistryError {
         whole_run: bool,
     },
     /// The registry returned 401, or a 403 that is not a rate limit.
-    #[error("{request_line}: {} denied access: {reply}{}", .request_line.describe_server(), .lookup.as_deref().map(|l| format!("; {l}")).unwrap_or_default())]
+    #[error("{request_line}: {} denied access: {reply}{}", .request_line.describe_server(), .lookup.as_deref().map_or_default(|l| format!("; {l}")))]
     Denied {
         /// The request.
         request_line: RequestLine,
@@ -202,7 +202,7 @@ pub enum RegistryError {
         lookup: Option<String>,
     },
     /// The registry reported a rate limit, and a longer wait was not possible.
-    #[error("{request_line}: too many requests: {reply}, {attempts} attempt(s){}", .retry_after.map(|d| format!(", retry after {} s", d.as_secs())).unwrap_or_default())]
+    #[error("{request_line}: too many requests: {reply}, {attempts} attempt(s){}", .retry_after.map_or_default(|d| format!(", retry after {} s", d.as_secs())))]
     Throttled {
         /// The request.
         request_line: RequestLine,

@@ -79,8 +79,7 @@ pub async fn request_cosignature(
 /// Encodes an `add-checkpoint` request: the old size, the consistency proof from that size, and the checkpoint.
 fn encode_request(log: &ReleaseLog, old_size: u64, note: &SignedCheckpoint) -> Vec<u8> {
     let proof: String = usize::try_from(old_size)
-        .map(|old| log.consistency_proof(old))
-        .unwrap_or_default()
+        .map_or_default(|old| log.consistency_proof(old))
         .iter()
         .map(|hash| STANDARD.encode(hash.as_bytes()) + "\n")
         .collect();

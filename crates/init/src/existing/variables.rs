@@ -57,7 +57,7 @@ impl JobVariables {
 
     /// Adds possible values of a variable.
     pub(super) fn add_values(&mut self, name: &str, mut values: Vec<String>) {
-        let earlier = self.values.get(name).map(|earlier| earlier.to_vec()).unwrap_or_default();
+        let earlier = self.values.get(name).map_or_default(|earlier| earlier.to_vec());
         self.spend_search_budget(earlier.iter().map(String::len).sum());
         values.splice(..0, earlier);
         self.set(name, values);

@@ -134,7 +134,7 @@ impl YamlNode {
     /// The value of a key in a map. Of several entries with the key, the last one wins.
     pub(super) fn get(&self, key: &str) -> Self {
         let found = self.entries().into_iter().rfind(|(name, _)| name.text() == key);
-        found.map(|(_, value)| value.clone()).unwrap_or_default()
+        found.map_or_default(|(_, value)| value.clone())
     }
 
     /// All scalars in the node, including keys.

@@ -344,8 +344,7 @@ impl InitAdvice<'_> {
         let git_tags = ProtectedRefs::covering(&project.git_tags().refs_pattern());
         let deeper_tags = (git_tags.iter().find_map(ProtectedRefs::deeper_pattern_on_github))
             .filter(|_| project.forge() == Forge::GitHub && project.releases_git_tags())
-            .map(|pattern| format!(" and `{pattern}`"))
-            .unwrap_or_default();
+            .map_or_default(|pattern| format!(" and `{pattern}`"));
         // GitLab protects that branch by itself, and the other forges have a step for all branches.
         let policy_branch = if project.forge() == Forge::GitHub {
             ". Also require reviews on the default branch, which has the policy"

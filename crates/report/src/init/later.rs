@@ -126,7 +126,7 @@ impl InitAdvice<'_> {
                 "`--record --key env:NAME` for `quorate promote`",
             ),
         };
-        let root = self.trusted_root_path().map(|path| format!(" --trusted-root {path}")).unwrap_or_default();
+        let root = self.trusted_root_path().map_or_default(|path| format!(" --trusted-root {path}"));
 
         [
             AdviceParagraph::new("tell users in your README how to check the image:").with_lines([

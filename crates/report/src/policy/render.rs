@@ -145,7 +145,7 @@ fn list_rule_settings(rule: &ImageRule, active_operators: usize) -> Vec<(&'stati
         });
         format!("{}: {}", release.unwrap_or_default(), withdrawal.reason)
     });
-    let age = |age: Option<SignedDuration>| age.map(format_age).unwrap_or_default();
+    let age = |age: Option<SignedDuration>| age.map_or_default(format_age);
 
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
 
@@ -193,7 +193,7 @@ fn list_rule_settings(rule: &ImageRule, active_operators: usize) -> Vec<(&'stati
         ("tags", describe_tag_rules(rule)),
         ("max age", age(rule.max_age)),
         ("to verify", age(rule.verify_max_age)),
-        ("epoch", rule.epoch.map(|epoch| epoch.to_string()).unwrap_or_default()),
+        ("epoch", rule.epoch.map_or_default(|epoch| epoch.to_string())),
         ("sequence from", if rule.min_sequence == 0 { String::new() } else { rule.min_sequence.to_string() }),
     ];
     lines.into_iter().filter(|(_, value)| !value.is_empty()).collect()
@@ -346,8 +346,8 @@ fn describe_credential(credential: &BuilderCredential) -> String {
 pub fn render_cluster_text(cluster: &ClusterSettings, spots: &[WeakSpot]) -> String {
     let mut text = format!("\ncluster file {}\n", cluster.digest());
     for exemption in cluster.exemptions() {
-        let digest_suffix = exemption.digest.map(|digest| format!("@{digest}")).unwrap_or_default();
-        let until = exemption.until.map(|until| format!(" until {until}")).unwrap_or_default();
+        let digest_suffix = exemption.digest.map_or_default(|digest| format!("@{digest}"));
+        let until = exemption.until.map_or_default(|until| format!(" until {until}"));
         let line =
             format!("exempt{until}: {}{digest_suffix}: {}", exemption.repository_pattern(), exemption.reason);
         push_wrapped_line(&mut text, "  ", 4, &shorten_digests(&to_printable_line(&line)));

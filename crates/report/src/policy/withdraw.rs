@@ -24,10 +24,10 @@ pub struct WithdrawReport {
 impl RenderReport for WithdrawReport {
     fn render_text(&self, _: TextStyle) -> String {
         let Self { repository, digest, version, configs, reason } = self;
-        let mut text = version.as_ref().map(|tag| format!("# {tag}\n")).unwrap_or_default();
+        let mut text = version.as_ref().map_or_default(|tag| format!("# {tag}\n"));
         let _ = writeln!(text, "# {repository}@{digest}\n[[image.withdrawn]]\nconfigs = [");
         for (platform, config) in configs {
-            let comment = platform.as_ref().map(|platform| format!("  # {platform}")).unwrap_or_default();
+            let comment = platform.as_ref().map_or_default(|platform| format!("  # {platform}"));
             let _ = writeln!(text, "  \"{config}\",{comment}");
         }
 

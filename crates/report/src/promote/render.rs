@@ -211,7 +211,7 @@ impl PromoteReport {
 
     fn to_tag_row(&self, tag: &TagReport) -> Vec<TableCell> {
         let planned = if self.dry_run { " (dry run)" } else { "" };
-        let allowed = tag.allowed.map(|allowed| format!(" (allowed: {allowed})")).unwrap_or_default();
+        let allowed = tag.allowed.map_or_default(|allowed| format!(" (allowed: {allowed})"));
         let (reason, detail) = tag.refusal.clone().map(|(reason, detail)| (reason.code(), detail)).unzip();
         let name = match tag.action {
             _ if tag.moves_to_newer_release() => "moved to a newer release",
@@ -270,7 +270,7 @@ impl PromotionRecordOutcome {
         match self {
             Self::Planned => "- record  would be signed and attached".to_owned(),
             Self::Already { bundle, time } => {
-                let signed = time.map(|time| format!(" {time}")).unwrap_or_default();
+                let signed = time.map_or_default(|time| format!(" {time}"));
                 format!("= record  signed before{signed}, bundle {}", format_short_digest(bundle))
             }
             Self::Attached { bundle, attached, .. } => {

@@ -14,8 +14,7 @@ use crate::style::{ResultTone, TextStyle, format_count, push_wrapped_line, short
 pub(super) fn render_publish_text(report: &PublishReport, style: TextStyle) -> String {
     let mut sections = Vec::new();
     for offer in &report.offers {
-        let mut text =
-            offer.promotion().map(|promotion| render_promote_text(promotion, style)).unwrap_or_default();
+        let mut text = offer.promotion().map_or_default(|promotion| render_promote_text(promotion, style));
         if let Some(error) = offer.error() {
             push_marked_line(&mut text, &describe_failure(offer, error), style);
             push_hint(&mut text, error.hint_text().unwrap_or_default());

@@ -200,7 +200,7 @@ impl ReleaseRow {
 
     /// The tags that a rollback or an interrupted promotion has left on an older release.
     pub fn list_tags_behind(&self) -> Vec<Tag> {
-        self.promotion.as_ref().map(|promotion| promotion.release_tags.list_tags_behind()).unwrap_or_default()
+        self.promotion.as_ref().map_or_default(|promotion| promotion.release_tags.list_tags_behind())
     }
 
     pub(super) fn is_affected_by_new_policy(&self) -> bool {

@@ -158,7 +158,7 @@ pub async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
 
 /// The tracked files that differ from the commit, for messages. Empty if `git` fails.
 pub(super) async fn list_changed_files() -> Vec<String> {
-    let text = run_git(&LIST_CHANGES_ARGUMENTS).await.map(|status| status.stdout).unwrap_or_default();
+    let text = run_git(&LIST_CHANGES_ARGUMENTS).await.map_or_default(|status| status.stdout);
     text.lines().filter_map(|line| line.get(3..)).map(str::to_owned).collect()
 }
 
@@ -266,7 +266,7 @@ pub async fn list_git_tags() -> Vec<String> {
     // The last sort key takes precedence.
     let newest_first = ["for-each-ref", "--sort=-version:refname", "--sort=-creatordate", "--count=100"];
     let listed = run_git(&[&newest_first[..], &["--format=%(refname:strip=2)", "refs/tags"]].concat()).await;
-    let text = listed.map(|listed| listed.stdout).unwrap_or_default();
+    let text = listed.map_or_default(|listed| listed.stdout);
     text.lines().map(str::to_owned).collect()
 }
 
@@ -294,7 +294,7 @@ pub async fn is_left_out_of_archives(top: &Path, paths: &[&str]) -> bool {
 /// The output of git in the folder `top`, for advice. Empty if git fails.
 async fn list_git_lines(top: &Path, arguments: &[&str]) -> Vec<String> {
     let output = run_git(&[&["-C", &top.to_string_lossy()], arguments].concat()).await;
-    output.map(|output| output.stdout).unwrap_or_default().lines().map(str::to_owned).collect()
+    output.map_or_default(|output| output.stdout).lines().map(str::to_owned).collect()
 }
 
 /// Whether the current folder is in a checkout; `false` if `git` is not installed.

@@ -79,7 +79,7 @@ fn find_manifest_files(root: &Path) -> Result<Vec<PathBuf>, Error> {
         let entries = std::fs::read_dir(&folder).map_err(|error| unreadable_error(&folder, error))?;
         for entry in entries {
             let path = entry.map_err(|error| unreadable_error(&folder, error))?.path();
-            let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+            let name = path.file_name().map_or_default(|name| name.to_string_lossy().into_owned());
 
             refuse_generator_file(&folder, &name)?;
             if path.is_dir() {

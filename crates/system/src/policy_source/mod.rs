@@ -146,7 +146,7 @@ impl PolicySource {
         let time = seconds.and_then(|seconds| Timestamp::from_second(seconds).ok());
         let date = time.map_or_else(|| "an invalid date".to_owned(), |time| time.strftime("%F").to_string());
 
-        let branch = commit.name().map(|name| format!("`{name}`, ")).unwrap_or_default();
+        let branch = commit.name().map_or_default(|name| format!("`{name}`, "));
         Ok(Some(format!("{branch}commit {:.12} from {date}", commit.hash().as_str())))
     }
 }

@@ -52,8 +52,7 @@ impl GitSettings {
 
         let mut settings = Self { used: Vec::new(), ignored_files: BTreeSet::new() };
         let fields: Vec<&[u8]> = listing.split(|byte| *byte == 0).collect();
-        for pair in fields.chunks_exact(2) {
-            let [origin, setting] = pair else { continue };
+        for [origin, setting] in fields.as_chunks().0 {
             let Ok(setting) = std::str::from_utf8(setting) else { continue };
             let (name, value) = setting.split_once('\n').unwrap_or((setting, "true"));
 

@@ -307,8 +307,7 @@ impl ImageConfig {
             .config()
             .as_ref()
             .and_then(|c| c.labels().as_ref())
-            .map(|labels| labels.iter().map(|(k, v)| (k.clone(), v.clone())).collect())
-            .unwrap_or_default();
+            .map_or_default(|labels| labels.iter().map(|(k, v)| (k.clone(), v.clone())).collect());
 
         Ok(Self { digest: Digest::of(bytes), platform, has_variant: variant.is_some(), diff_ids, labels })
     }

@@ -468,7 +468,7 @@ fn find_any_verified_times(raw_bundle: &RawBundle, signer: &Signer, trust: &Sigs
     let witnesses = &WitnessQuorum::default();
     let check = LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times: &[] };
     let verified = material.tlog_entries.iter().find_map(|entry| verify_log_entry(check, entry).ok());
-    verified.map(|(times, _)| times).unwrap_or_default()
+    verified.map_or_default(|(times, _)| times)
 }
 
 /// Verifies the timestamps of a bundle without its log entries. Returns the verified times.

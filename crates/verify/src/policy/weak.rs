@@ -199,7 +199,7 @@ fn list_unstated_claims(matcher: &CertificateMatcher) -> Vec<CertificateClaim> {
         matcher.issuer.strip_prefix(issuer).is_some_and(|path| path.is_empty() || path.starts_with('/'))
     };
     let limited = LIMITED_ISSUERS.iter().find(|(issuer, _)| is_issuer(issuer));
-    limited.map(|(_, claims)| [*claims, &ID_CLAIMS].concat()).unwrap_or_default()
+    limited.map_or_default(|(_, claims)| [*claims, &ID_CLAIMS].concat())
 }
 
 /// Finds the identities of a builder that accept the certificates of other owners or refs.

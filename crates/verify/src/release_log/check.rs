@@ -248,7 +248,7 @@ impl<'a> ReleaseLogQuery<'a> {
     ) -> Result<Option<Refusal>, Error> {
         let key = self.log_rule.key();
         let release = entry.release;
-        let git_ref = release.git_ref().map(|git_ref| format!(" ({git_ref})")).unwrap_or_default();
+        let git_ref = release.git_ref().map_or_default(|git_ref| format!(" ({git_ref})"));
         let name = format!("{}{git_ref}", release.index_digest());
 
         match newer.map_or(TagWouldMove::Unknown, |newer| would_tag_move(tag, entry, current, newer)) {

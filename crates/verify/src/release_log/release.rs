@@ -276,7 +276,7 @@ pub fn hash_image_leaf(statement: &Statement) -> Option<Digest> {
         name_hash: hash_repository_name(&statement.name),
         sequence: stated.sequence,
         commit: stated.commit.clone(),
-        source: stated.source_uri.as_deref().map(normalize_source).unwrap_or_default().into_owned(),
+        source: stated.source_uri.as_deref().map_or_default(normalize_source).into_owned(),
         target: stated.target.clone().unwrap_or_default(),
     };
 

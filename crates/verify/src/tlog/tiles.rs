@@ -94,10 +94,8 @@ pub fn list_frontier_tiles(size: u64) -> Vec<Tile> {
 pub fn frontier_from_tiles(size: u64, tiles: &[Vec<u8>]) -> Option<MerkleFrontier> {
     let mut nodes = Vec::new();
     for (tile, bytes) in list_frontier_tiles(size).iter().zip(tiles) {
-        let hashes: Vec<Digest> = bytes
-            .chunks_exact(HASH_BYTES)
-            .filter_map(|hash| Some(Digest::from_bytes(hash.try_into().ok()?)))
-            .collect();
+        let hashes: Vec<Digest> =
+            bytes.as_chunks::<HASH_BYTES>().0.iter().copied().map(Digest::from_bytes).collect();
 
         let mut rest = hashes.get(..usize::try_from(tile.width).ok()?)?;
         for power in (0..TILE_HEIGHT).rev().filter(|power| tile.width >> power & 1 == 1) {
@@ -120,10 +118,8 @@ struct TileSubtree {
 impl TileSubtree {
     /// The root, computed from the bytes of the tile. `None` if the tile is too short.
     fn compute_root(&self, tile_bytes: &[u8]) -> Option<Digest> {
-        let hashes = tile_bytes.chunks_exact(HASH_BYTES).skip(self.offset).take(self.hash_count);
-        let hashes: Option<Vec<Digest>> =
-            hashes.map(|hash| Some(Digest::from_bytes(hash.try_into().ok()?))).collect();
-        complete_subtree_root(&hashes.filter(|hashes| hashes.len() == self.hash_count)?)
+        let hashes = tile_bytes.as_chunks::<HASH_BYTES>().0.get(self.offset..)?.get(..self.hash_count)?;
+        complete_subtree_root(&hashes.iter().copied().map(Digest::from_bytes).collect::<Vec<_>>())
     }
 }
 
@@ -283,7 +279,9 @@ mod tests {
                 let above = levels
                     .last()
                     .unwrap()
-                    .chunks_exact(256)
+                    .as_chunks::<256>()
+                    .0
+                    .iter()
                     .map(|below| complete_subtree_root(below).unwrap());
                 levels.push(above.collect());
             }

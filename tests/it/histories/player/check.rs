@@ -85,7 +85,7 @@ impl Player<'_> {
     }
 
     fn name_by_digest(&self, question: &Question<'_>) -> String {
-        let tag = question.pinned_tag.map(|tag| format!(":{tag}")).unwrap_or_default();
+        let tag = question.pinned_tag.map_or_default(|tag| format!(":{tag}"));
         format!("{}{tag}@{}", self.project.repository(question.place), question.digest)
     }
 

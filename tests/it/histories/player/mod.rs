@@ -210,7 +210,7 @@ impl<'a> Player<'a> {
     fn finish(&mut self, process: Process) -> Outcome {
         let outcome = process.finish(&mut self.store);
         let code = outcome.code.map_or("killed".to_owned(), |code| format!("exit code {code}"));
-        let fault = outcome.fault.map(|fault| format!(", after {fault:?}")).unwrap_or_default();
+        let fault = outcome.fault.map_or_default(|fault| format!(", after {fault:?}"));
         let tags: Vec<&str> = outcome.tag_writes.iter().map(|write| write.tag.as_str()).collect();
         let tags = if tags.is_empty() { String::new() } else { format!(", wrote {}", tags.join(" ")) };
         self.log(&format!("    # {code}{tags}{fault}"));

@@ -72,7 +72,7 @@ impl Player<'_> {
     /// manifests, so `status` reports them, but they hide nothing.
     fn clean_up(&mut self, before: &Model, repositories: &[RepositoryReport<'_>]) {
         let is_complete = |report: &&RepositoryReport<'_>| {
-            let gaps = report.entry["incompleteBecause"].as_array().map(Vec::as_slice).unwrap_or_default();
+            let gaps = report.entry["incompleteBecause"].as_array().map_or_default(Vec::as_slice);
             let is_about_old_tags = |gap: &Value| gap.as_str().unwrap().contains(":0-old-000`");
             report.entry["complete"] == true || !gaps.is_empty() && gaps.iter().all(is_about_old_tags)
         };

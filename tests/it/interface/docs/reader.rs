@@ -282,7 +282,6 @@ impl Reader {
     }
 
     /// Runs the first line. Below it is its output, in which `…` matches any text, and its exit code if that is not 0.
-    #[expect(clippy::print_stdout, reason = "authors copy new outputs from the log of the test")]
     pub(super) fn run_step(&mut self, step: &str) {
         let (command, shown) = step.split_once('\n').unwrap_or((step, ""));
         let (shown, code) = shown.split_once("# exit code ").unwrap_or((shown, "0"));

@@ -1,7 +1,7 @@
 // Amazon's credential helper. The build is static, as the image of `quorate` needs it.
 module quorate.dev/tests/peers/kubernetes/ecr-login
 
-go 1.26.6
+go 1.27
 
 tool github.com/awslabs/amazon-ecr-credential-helper/ecr-login/cli/docker-credential-ecr-login
 

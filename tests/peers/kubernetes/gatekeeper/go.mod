@@ -2,7 +2,7 @@
 // the API server in `..`.
 module quorate.dev/tests/peers/kubernetes/gatekeeper
 
-go 1.26.0
+go 1.27
 
 require (
 	github.com/open-policy-agent/frameworks/constraint v0.0.0-20260616163050-e1eaa1bf6d62

@@ -32,8 +32,8 @@ const RELEASES: usize = 6;
 const TAGS: [&str; 2] = ["stable", "edge"];
 const MINUTE: Duration = Duration::from_secs(60);
 /// The defaults.
-const STALE: Duration = Duration::from_secs(24 * 3_600);
-const REFRESH_PERIOD: Duration = Duration::from_secs(3_600);
+const STALE: Duration = Duration::from_hours(24);
+const REFRESH_PERIOD: Duration = Duration::from_hours(1);
 
 #[derive(Debug, Clone, Copy)]
 enum Step {

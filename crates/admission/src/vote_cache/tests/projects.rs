@@ -76,7 +76,7 @@ async fn a_vote_repository_that_hangs_takes_no_turn_of_another_project() {
 /// Attaches junk that exceeds the share of a read.
 async fn attach_large_junk(fixture: &VotedImageFixture) {
     let client = Registry::new(RegistryClientOptions::default()).unwrap();
-    let pieces = [b'0', b'1'].map(|byte| vec![byte; 800_000]);
+    let pieces = b"01".map(|byte| vec![byte; 800_000]);
     for piece in &pieces {
         let slot = "junk".parse().unwrap();
         let annotations = annotate_bundle(BUILD_V1, None);

@@ -30,7 +30,7 @@ const MAX_LARGE_TRANSFERS: u32 = 4;
 const MAX_THROTTLED_TRANSFERS: u32 = 2;
 
 /// How long a rate limit slows requests. Without an end, it would slow a service until its next start.
-const THROTTLE_DURATION: Duration = Duration::from_secs(10 * 60);
+const THROTTLE_DURATION: Duration = Duration::from_mins(10);
 
 /// Permission to run a request. Dropping it lets the next request begin.
 #[must_use]

@@ -52,7 +52,7 @@ impl Silence {
 impl SilentRegistries {
     fn record(&self, repository: &Repository, cause: &Error) {
         let mut hosts = lock(&self.0);
-        let unread = hosts.remove(repository.host()).map(|earlier| earlier.unread).unwrap_or_default();
+        let unread = hosts.remove(repository.host()).map_or_default(|earlier| earlier.unread);
 
         let mut silence =
             Silence { confirmed_at: clock::monotonic_now(), cause: cause.to_string_with_causes(), unread };

@@ -37,7 +37,7 @@ pub(super) fn judge_commits<'a>(
     for provenance in &collected.provenances {
         provenances.entry(&provenance.statement.commit).or_default().push(provenance);
     }
-    let provenances_of = |commit: &CommitHash| provenances.get(commit).map(Vec::as_slice).unwrap_or_default();
+    let provenances_of = |commit: &CommitHash| provenances.get(commit).map_or_default(Vec::as_slice);
 
     let is_requested = |platform: &Platform| expected.includes_platform(platform);
     let judge = |votes: &[&'a Vote<'a>], provenances: &[&'a ProvenanceVote<'a>]| {
@@ -63,8 +63,7 @@ pub(super) fn judge_commits<'a>(
         let mut judged = judge(votes, &provenances);
 
         // If the commit has no statements outside this group, they were all judged just now.
-        let of_commit =
-            by_commit.get(&(group.sequence, &group.commit)).map(Vec::as_slice).unwrap_or_default();
+        let of_commit = by_commit.get(&(group.sequence, &group.commit)).map_or_default(Vec::as_slice);
         let is_whole_commit = of_commit.len() == votes.len()
             && votes.iter().all(is_about_index)
             && provenances_of(&group.commit).is_empty();

@@ -250,9 +250,7 @@ impl<'a> ReleaseFinder<'a> {
         let tallies = self.images.keys().map(|platform| votes.tallies.get(platform));
         VoteSet {
             rule: self.rule,
-            by_platform: tallies
-                .map(|tally| tally.map(select).unwrap_or_default().iter().collect())
-                .collect(),
+            by_platform: tallies.map(|tally| tally.map_or_default(select).iter().collect()).collect(),
         }
     }
 }

@@ -70,7 +70,7 @@ pub(crate) fn list_versions_in_tag(tag: &Tag) -> Vec<ReleaseVersion> {
 
 /// As [`list_versions_in_tag`], for the version that begins at a position of a name.
 pub(crate) fn list_versions_at(name: &str, at: usize) -> Vec<ReleaseVersion> {
-    name[at..].parse().map(|rest| list_versions_in_tag(&rest)).unwrap_or_default()
+    name[at..].parse().map_or_default(|rest| list_versions_in_tag(&rest))
 }
 
 /// The ways to read the version in a tag such as `git-v1.4.2` or `git-v1.4.2-amd64`, the longest first.
@@ -133,7 +133,7 @@ impl NameGuess {
         Self {
             is_ambiguous: confirmed.is_none(),
             version: confirmed.or_else(|| read_before_suffix(name, likeliest?)),
-            readings: first.map(|at| list_versions_at(name, at)).unwrap_or_default(),
+            readings: first.map_or_default(|at| list_versions_at(name, at)),
             may_be_variant: is_moving && likeliest.is_some_and(|at| !is_leading(name, at)),
         }
     }

@@ -13,7 +13,7 @@ pub enum PolicyError {
     #[error("{0}")]
     Toml(#[from] toml::de::Error),
     /// A table with an invalid or contradictory value.
-    #[error("{}{place}: {problem}", .line.map(|line| format!("line {line}: ")).unwrap_or_default())]
+    #[error("{}{place}: {problem}", .line.map_or_default(|line| format!("line {line}: ")))]
     Rule {
         /// The line of the field, or else the line on which its table begins. The first line is 1.
         line: Option<usize>,

@@ -118,7 +118,7 @@ impl ForgeTags {
 
 impl TaggedVersions {
     pub fn of_commit(&self, commit: &CommitHash) -> &[ReleaseVersion] {
-        self.0.get(commit.as_str()).map(Vec::as_slice).unwrap_or_default()
+        self.0.get(commit.as_str()).map_or_default(Vec::as_slice)
     }
 
     pub fn contains(&self, commit: &CommitHash, version: &ReleaseVersion) -> bool {

@@ -493,7 +493,7 @@ mod tests {
             }
         }
         let CurrentTagTarget::Release { sequence, version, .. } = before else { panic!("{before:?}") };
-        (version.map(|version| version.to_string()).unwrap_or_default(), sequence)
+        (version.map_or_default(|version| version.to_string()), sequence)
     }
 
     #[test]

@@ -107,8 +107,7 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
     let verdict = decide_promotion(&image("new").to_decision_input(&policy, &expected), &hints);
     let Some(approval) = verdict.approval() else {
         let result = if verdict.can_still_reach_quorum() { "waits" } else { verdict.outcome.as_str() };
-        let reason =
-            verdict.refusals.first().map(|refusal| format!(" {}", refusal.reason)).unwrap_or_default();
+        let reason = verdict.refusals.first().map_or_default(|refusal| format!(" {}", refusal.reason));
         return (format!("{result}{reason}"), BTreeMap::new());
     };
 

@@ -232,7 +232,7 @@ fn describe_verdict(verdict: &Verdict) -> String {
             .cells
             .iter()
             .map(|cell| {
-                let reason = cell.reason.map(|reason| format!(" {reason}")).unwrap_or_default();
+                let reason = cell.reason.map_or_default(|reason| format!(" {reason}"));
                 format!("  {}: {}{reason}\n", cell.builder, cell.status.as_str())
             })
             .collect();
