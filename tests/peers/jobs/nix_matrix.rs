@@ -166,7 +166,7 @@ fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
     let first_round = format!("cd ../app\n{}", replace_printed(&read_block("--every"), " --every 10m", ""));
     assert_contains(&project.run_as_builder(&first_round).exits(0).stdout, "0 new votes");
 
-    project.run_script(&read_block("policy check --strict")).exits(0);
+    project.run_script("quorate policy check --strict").exits(0);
     read_block("jobs:")
 }
 
