@@ -363,6 +363,28 @@ quorate verify server1.example/acme/app:git-10 --fetch-policy
 }
 
 #[test]
+fn a_git_tag_brings_no_policy_through_another_checkout() {
+    const PROBLEM: &str = "belongs to the checked-out git tag `v1`";
+    const IN_JOB: &str = "export GITLAB_CI=true CI_COMMIT_TAG=v1 CI_COMMIT_SHA=$(git -C job rev-parse HEAD)";
+    let (project, _) = start_with_laptop();
+    let verify = |policy: &str| {
+        format!("QUORATE_TRUSTED_ROOT=$HOME/root.json quorate verify APP:git-10 --policy {policy}")
+    };
+    let above = |policy: &str| project.run(&format!("cd ..; {IN_JOB}; {}", verify(policy)));
+
+    above("job/quorate.toml").exits(2).notes(PROBLEM);
+    project.run("cp quorate.toml copy").exits(0);
+    above("job/copy").exits(0);
+    above("laptop/quorate.toml").exits(0);
+    project.run_in("laptop", "git checkout -q --detach").exits(0);
+    above("laptop/quorate.toml").exits(0);
+
+    project.run("git clone -q ../forge inner; ln -s inner/quorate.toml link").exits(0);
+    project.run(&verify("link")).exits(0);
+    project.run(&format!("git add link; {}", verify("link"))).exits(2).notes(PROBLEM);
+}
+
+#[test]
 fn the_job_of_a_git_tag_stops_if_git_cannot_read_its_checkout() {
     const DOUBT: &str = "may be the outdated policy of a git tag";
     const JOB: &str = "export GITLAB_CI=true CI_COMMIT_TAG=v1 CI_COMMIT_SHA=$(git rev-parse HEAD)";
@@ -392,8 +414,10 @@ fn a_git_tag_at_the_default_branch_has_the_current_policy() {
     run("git checkout -q v2").exits(0);
     run("git branch -q -f trunk v1").exits(0);
 
-    // Without `origin/HEAD`, a contributor's branch `master` could pass for the default branch.
+    // Without `origin/HEAD`, any branch could be the default branch.
     run("git remote set-head origin -d; git update-ref refs/remotes/origin/main v2").exits(0);
+    run("git update-ref refs/remotes/origin/develop v1").exits(2);
+    run("git update-ref -d refs/remotes/origin/develop").exits(0);
     run("git update-ref refs/remotes/origin/main v1; git update-ref refs/remotes/origin/master v2").exits(2);
 
     project.push_policy();

@@ -7,24 +7,51 @@ use quorate_verify::attestation::CommitHash;
 use super::checkout::{CheckoutFolders, UNREADABLE_CHECKOUT, find_folder_with_git_data, resolve_folder_of};
 use crate::ci::{git, origin};
 
-/// The git tag at which the current checkout is detached, if `policy` is one of its tracked files. `None` also if the default
-/// branch is at that commit.
+/// The git tag from which `policy` comes: that of the current checkout, or that of the CI job in another checkout.
 ///
 /// # Errors
 /// The reason as text, if `policy` is inside a checkout that `git` cannot read.
 pub async fn find_git_tag_of_policy(policy: &Path) -> Result<Option<String>, String> {
+    match find_in_current_checkout(policy).await? {
+        None => find_in_other_checkout(policy).await,
+        found => Ok(found),
+    }
+}
+
+/// A job can check out its git tag in a folder below the current one, as with the input `path` of actions/checkout.
+async fn find_in_other_checkout(policy: &Path) -> Result<Option<String>, String> {
+    let Some(job) = origin::find_git_tag_of_job().await else { return Ok(None) };
+    let Ok(target) = policy.canonicalize() else { return Ok(None) };
+    let Some(top) = target.ancestors().find(|folder| folder.join(".git").exists()) else { return Ok(None) };
+    if find_folder_with_git_data().is_some_and(|current| current == top) {
+        return Ok(None);
+    }
+
+    let read =
+        async |arguments: &[&str]| git::read_offline(git::new_git_command(arguments).current_dir(top)).await;
+    // This prints nothing for a commit of another project.
+    let commit_of =
+        async |name: &str| read(&["rev-list", "--ignore-missing", "--max-count=1", name, "--"]).await;
+    let is_at_git_tag = read(&["branch", "--show-current"]).await?.is_empty()
+        && commit_of("HEAD").await? == commit_of(job.commit.as_str()).await?;
+
+    Ok((is_at_git_tag && is_any_tracked(top, &list_places_below(top, policy)).await?).then_some(job.name))
+}
+
+/// The git tag at which the current checkout is detached, if `policy` is one of its tracked files. `None` also if the default
+/// branch is at that commit.
+async fn find_in_current_checkout(policy: &Path) -> Result<Option<String>, String> {
     let Some(top) = find_folder_with_git_data() else { return Ok(None) };
-    let places = list_places_below(&top, policy);
+    let mut places = list_places_below(&top, policy);
     if places.is_empty() {
         return Ok(None);
     }
 
     let checkout = CheckoutFolders::find().await?.ok_or(UNREADABLE_CHECKOUT)?;
-    let is_in_inner_checkout =
-        policy.canonicalize().is_ok_and(|target| target.starts_with(&top) && !checkout.contains(&target));
-    if is_in_inner_checkout
-        || git::find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await?.is_some()
-        || !is_any_tracked(&places).await?
+    // A file of an inner checkout is not tracked here, but a link to it can be.
+    places.retain(|place| place.parent().is_some_and(|folder| checkout.contains(folder)));
+    if git::find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await?.is_some()
+        || !is_any_tracked(&top, &places).await?
     {
         return Ok(None);
     }
@@ -47,13 +74,21 @@ fn list_places_below(top: &Path, path: &Path) -> Vec<PathBuf> {
     links.chain([target]).filter(|place| place.starts_with(top)).collect()
 }
 
-async fn is_any_tracked(paths: &[PathBuf]) -> Result<bool, String> {
+async fn is_any_tracked(top: &Path, paths: &[PathBuf]) -> Result<bool, String> {
     let mut list = git::new_git_command(&["--literal-pathspecs", "ls-files", "--"]);
-    Ok(!git::read_offline(list.args(paths)).await?.is_empty())
+    Ok(!paths.is_empty() && !git::read_offline(list.args(paths).current_dir(top)).await?.is_empty())
 }
 
 /// A contributor can push a branch `master` beside `main`, so each branch that could be the default must be at the commit.
 async fn is_default_branch_at(commit: &CommitHash) -> Result<bool, String> {
+    if git::find_origin_default_branch().await?.is_none() {
+        // With git-flow, `main` is at the last release, and the default branch is `develop`.
+        let list = ["for-each-ref", "--format=%(objectname)", "refs/remotes/origin"];
+        if git::read_offline_text(&list).await?.lines().any(|other| other != commit.as_str()) {
+            return Ok(false);
+        }
+    }
+
     let branches = list_default_branch_commits().await?;
     for copies in &branches {
         if !copies.contains(commit) {
