@@ -390,13 +390,26 @@ impl<'a> JudgingContext<'a> {
         let needs_origin_votes = cached_bundles.is_empty()
             && !self.are_names_optional
             && !unread_votes::can_decide_locally(&with_own_votes.verdict);
-        let context = if needs_origin_votes {
-            self.with_own_memory()
+        let mut client = if needs_origin_votes {
+            self.registry.with_memory_share(1)
         } else {
-            self.with_client(self.origin_wait.limit_client(&self.registry))
+            self.origin_wait.limit_client(&self.registry)
         };
+        // The webhook has many reads at a time, and repeats one that exceeds its share with the whole limit.
+        let is_in_share = self.origin_wait != OriginWait::Command && self.registry.has_memory_share();
+        if is_in_share {
+            client = client.within_memory_share_of(&self.registry);
+        }
+
         let origins = self.origin_repositories(location);
-        let unread = context.without_mirrors().add_origin_votes(location, &origins, parts).await;
+        let unread =
+            self.with_client(client).without_mirrors().add_origin_votes(location, &origins, parts).await;
+        let unread = match unread {
+            Some(unread) if is_in_share && self.registry.is_over_memory_limit() => {
+                return Err(unread.into_error());
+            }
+            unread => unread,
+        };
         parts.bundles.extend(cached_bundles);
 
         let mut with_all_votes = None;

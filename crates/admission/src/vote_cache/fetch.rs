@@ -328,9 +328,9 @@ impl VoteCache {
         let none: &[Repository] = &[];
         let selections: Vec<_> = [none].into_iter().chain(rules.votes_from.chunks(1)).collect();
         for others in selections {
+            let client = registry.with_deadline(PROBE_TIMEOUT).within_memory_share_of(registry);
             let context =
-                JudgingContext::new(registry, &rules.policy, &rules.trusts, others, VotePurpose::Check);
-            let context = context.with_deadline(PROBE_TIMEOUT);
+                JudgingContext::new(&client, &rules.policy, &rules.trusts, others, VotePurpose::Check);
             let Ok((parts, _)) = context.fetch_image_parts(repository.into(), index.clone()).await else {
                 continue;
             };

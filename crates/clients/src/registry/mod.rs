@@ -236,6 +236,18 @@ impl Registry {
         Self { memory: MemoryBudget::with_limit(MAX_BYTES_IN_MEMORY / parts.max(1) as u64), ..self.clone() }
     }
 
+    /// A client that uses up the share of `other`, if that has only a share of the memory limit.
+    #[must_use]
+    pub fn within_memory_share_of(&self, other: &Self) -> Self {
+        let owner = if other.has_memory_share() { other } else { self };
+        Self { memory: owner.memory.clone(), ..self.clone() }
+    }
+
+    /// Whether this client has less than the whole memory limit.
+    pub fn has_memory_share(&self) -> bool {
+        self.memory.max_bytes() < MAX_BYTES_IN_MEMORY
+    }
+
     /// A client that shares the memory limit, but whose [`Self::read_bytes`] only has its own reads.
     fn with_own_count(&self) -> Self {
         Self { memory: self.memory.with_own_count(), ..self.clone() }

@@ -74,17 +74,37 @@ async fn a_vote_repository_that_hangs_takes_no_turn_of_another_project() {
 }
 
 /// Attaches junk that exceeds the share of a read.
-async fn attach_large_junk(fixture: &VotedImageFixture) {
+async fn attach_large_junk(fixture: &VotedImageFixture, repository: &Repository) {
     let client = Registry::new(RegistryClientOptions::default()).unwrap();
     let pieces = b"01".map(|byte| vec![byte; 800_000]);
     for piece in &pieces {
         let slot = "junk".parse().unwrap();
         let annotations = annotate_bundle(BUILD_V1, None);
-        client
-            .attach_bundle(true, &fixture.image.repository, &fixture.child, &slot, piece, annotations)
-            .await
-            .unwrap();
+        client.attach_bundle(true, repository, &fixture.child, &slot, piece, annotations).await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn large_attachments_in_a_repository_of_names_wait_for_a_large_read() {
+    let shop = VotedImageFixture::start().await;
+    let own = &shop.image.repository;
+    let other: Repository = format!("{}/acme/other", shop.registry.host()).parse().unwrap();
+    attach_large_junk(&shop, &other).await;
+    let rule = format!(
+        "[[image]]\nrepository = '{own}'\nplatforms = ['linux/amd64']\nquorum = 2\nnames = ['{own}', '{other}']\n"
+    );
+    let rules = create_rules(&shop, |rules| rules.policy = shop.rules_with(&[0, 1, 2], &rule).policy);
+    let guard = start_guard(&shop, &rules);
+
+    // Only a read that has exceeded its share needs this turn.
+    let state = guard.votes.state_of(rules.find(Some("shop")).unwrap(), own);
+    let turn = state.large_read.lock().await;
+    let answer = start_pod(&guard, &shop.image.to_string(), Duration::from_secs(2)).await;
+    assert!(matches!(answer, AdmissionDecision::Undecided(_)), "{answer:?}");
+
+    drop(turn);
+    let answer = start_pod(&guard, &shop.image.to_string(), READ_TIMEOUT).await;
+    assert_eq!(answer, AdmissionDecision::Met(shop.digest()));
 }
 
 #[tokio::test]
@@ -92,8 +112,8 @@ async fn the_wait_for_the_large_read_of_another_project_is_no_outage() {
     let shop = VotedImageFixture::start().await;
     let search = shop.add_release("acme/search/one", "one").await;
     let small = shop.add_release("acme/search/small", "small").await;
-    attach_large_junk(&search).await;
-    attach_large_junk(&shop).await;
+    attach_large_junk(&search, &search.image.repository).await;
+    attach_large_junk(&shop, &shop.image.repository).await;
     let rules = create_rules(&shop, |_| {});
     let answer = start_pod(&start_guard(&shop, &rules), &shop.image.to_string(), READ_TIMEOUT).await;
     assert_eq!(answer, AdmissionDecision::Met(shop.digest()));
