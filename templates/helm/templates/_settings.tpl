@@ -122,7 +122,7 @@ A running webhook would keep its old policy.
 
 {{/* A path as the key of a ConfigMap. */}}
 {{- define "quorate.key" -}}
-{{- range splitList "" . -}}
+{{- range regexReplaceAll "^(\\./)+" . "" | splitList "" -}}
   {{- if regexMatch "[A-Za-z0-9.-]" . }}{{ . }}{{ else }}{{ printf "_%x_" . }}{{ end -}}
 {{- end -}}
 {{- end -}}

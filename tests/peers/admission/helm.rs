@@ -199,7 +199,7 @@ fn render_projects(chart: &Chart<'_>) {
             files[path] = chart.read(name).into();
         }
     }
-    let values = json!({ "cluster": cluster, "files": files, "audit": { "enabled": true } });
+    let mut values = json!({ "cluster": cluster, "files": files, "audit": { "enabled": true } });
 
     for (field, value, message) in [
         ("policy", chart.read("quorate.toml").into(), "`policy` does not work with the projects"),
@@ -227,6 +227,10 @@ fn render_projects(chart: &Chart<'_>) {
     remove_additions_of_chart(&mut rendered);
     assert!(printed["ConfigMap/quorate"]["data"]["projects_2f_search_2f_github.key.pub"].is_string());
     assert_eq!(rendered, printed);
+
+    // The upgrade check looks for a file under the key that the program would give it.
+    values["files"]["./further.pub"] = "text".into();
+    assert_eq!(chart.render("quorate", &values)["ConfigMap/quorate"]["data"]["further.pub"], "text");
 }
 
 fn set_values(chart: &Chart<'_>) {
