@@ -218,12 +218,12 @@ impl PromoteArgs {
         )?;
         let expect_old = self.collect_expected_tags()?;
         let untag = self.list_tags_to_remove(&policy)?;
-        let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
 
         self.records.renew_services(services, rules, &policy, &self.signing, &registry, session).await?;
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
         *log_keys = self.records.load_log_keys(log_keys.take(), &policy, destination, session)?;
 
+        let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
         let job_commit = self.find_commit_of_job(session).await;
         let request = PromoteRequest {
             log_keys: log_keys.as_ref(),

@@ -119,12 +119,12 @@ impl CliCommand for PublishArgs {
         registry.announce_access(&self.build, Access::Pull)?;
         registry.announce_access(&self.to, if self.dry_run { Access::Pull } else { Access::Push })?;
         let votes_from = self.rules.announce_vote_repositories(&registry)?;
-        let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
 
         let services =
             self.records.load_services(&self.rules, &policy, &self.signing, &registry, session).await?;
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
         let log_keys = self.records.load_log_keys(None, &policy, &self.to, session)?;
+        let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
 
         let request = PublishRequest {
             registry: &registry,

@@ -247,11 +247,7 @@ fn a_private_repository_only_signs_in_public_if_options_choose_that() {
         ("repository_visibility", "private", attest("--transparency timestamp")),
         ("repository_visibility", "private", attest("--transparency rekor --only-public-source")),
         ("repository_visibility", "private", "rebuild --builder github --state state".to_owned()),
-        (
-            "repository_visibility",
-            "private",
-            format!("promote {} --record --offline", env.reference("absent")),
-        ),
+        ("repository_visibility", "private", format!("promote {} --record", env.reference("absent"))),
     ] {
         write_token(claim, visibility);
         run_without(&env, ALL_SERVICES, &format!("{line} --identity-token token")).exits(2).notes(refusal);

@@ -491,9 +491,9 @@ fn release_on_gitlab([node, modules, buildkit, _]: [&Path; 4]) {
         let log = gitlab.create_pipeline(checkout).run(jobs).assert_passed();
         assert!(!log.lines().any(|line| line.starts_with("unit") && line.contains("no artifacts")), "{log}");
         assert_eq!(log.matches("cargo in ").count(), 1, "{log}");
-        let mut notes = log.lines().filter(|line| line.contains("note: using the policy"));
+        let mut notes = log.lines().filter(|line| line.contains("note: using the policy")).peekable();
         assert!(
-            notes.all(|note| note.contains("of `origin/main`")),
+            notes.peek().is_some() && notes.all(|note| note.contains("of `origin/main`")),
             "each command fetches the policy: {log}"
         );
         log
