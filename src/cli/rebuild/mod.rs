@@ -11,6 +11,7 @@ mod source;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use clap::Args;
@@ -161,6 +162,7 @@ pub(super) struct RebuildArgs {
 struct ServiceMemory {
     /// Whether an earlier round has begun to look for work.
     has_searched: bool,
+    is_upload_checked: AtomicBool,
     known_manifests: Option<ContentStore>,
     /// The digest of the last fetched policy.
     policy: Option<Digest>,
@@ -349,7 +351,7 @@ impl RebuildArgs {
             dry_run: self.dry_run,
             // A service only retries in its first round.
             retry: self.retry && !memory.has_searched,
-            checks_upload: !memory.has_searched,
+            is_upload_checked: &memory.is_upload_checked,
             messages: &PrintableLines(session),
             format_request: &|image, request| format_working_request(image, request, session),
         };

@@ -19,6 +19,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU8;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 pub(crate) use disk_space::KeptBuilds;
@@ -152,7 +153,6 @@ fn try_saving_state(folder: &StateFolder) -> Result<Option<Error>, Error> {
 }
 
 /// One run.
-#[expect(clippy::struct_excessive_bools, reason = "each is an independent setting")]
 pub(crate) struct RebuildRun<'a> {
     pub(crate) registry: &'a Registry,
     /// The time limit for the requests of one step.
@@ -178,8 +178,8 @@ pub(crate) struct RebuildRun<'a> {
     pub(crate) dry_run: bool,
     /// Whether to forget all earlier results and failures, and to replace votes that lack a proof.
     pub(crate) retry: bool,
-    /// Whether no earlier round of this process has found out that the registry takes this builder's votes.
-    pub(crate) checks_upload: bool,
+    /// Whether a round of this process has found out if the registry takes this builder's votes.
+    pub(crate) is_upload_checked: &'a AtomicBool,
     pub(crate) messages: &'a dyn Messages,
     pub(crate) format_request: FormatRequestCallback<'a>,
 }

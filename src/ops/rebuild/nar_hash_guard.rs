@@ -20,29 +20,27 @@ use super::RebuildRun;
 use super::disk_space::FIRST_BUILD;
 
 impl RebuildRun<'_> {
-    /// The result as a vote may state it. `None` if it would contradict another vote.
-    pub(super) async fn fit_to_other_votes(
+    /// Whether a vote for this result would contradict no other vote.
+    pub(super) async fn fits_other_votes(
         &self,
         job: &RebuildJob,
-        built: BuildContent,
-    ) -> Result<Option<BuildContent>, Error> {
+        built: &BuildContent,
+    ) -> Result<bool, Error> {
         let is_flake = match &self.machine {
             Some(machine) => matches!(machine.recipe, BuildRecipe::Flake(_)),
             None => self.build_folder(job, FIRST_BUILD).is_of_flake(),
         };
+        let compares_images = self.agreement(&job.repository, job.target.as_deref()) == AgreementLevel::Image;
         // Two runs of a command usually pack one image into different archives.
-        let may_differ =
-            !is_flake && self.agreement(&job.repository, job.target.as_deref()) == AgreementLevel::Image;
-        if !self.is_policy_fetched || !self.stores_votes() || may_differ {
-            return Ok(Some(built));
+        if !self.is_policy_fetched || !self.stores_votes() || (compares_images && !is_flake) {
+            return Ok(true);
         }
 
+        // A merge job only sees the image, and states this hash instead of a narHash. The builder must not adopt it: an
+        // attacker could vote like that before CI, whose real narHash would then differ.
+        let of_image = compares_images.then(|| hash_image_id(built.config_digest));
         let stated = self.fetch_stated_nar_hashes(job).await?;
-        // A merge job only sees the image, and states this narHash for it.
-        let of_image = hash_image_id(built.config_digest);
-        let fitting =
-            [built.nar_hash, of_image].into_iter().find(|own| stated.iter().all(|other| other == own));
-        Ok(fitting.map(|nar_hash| BuildContent { nar_hash, ..built }))
+        Ok(stated.into_iter().all(|other| other == built.nar_hash || Some(other) == of_image))
     }
 
     async fn fetch_stated_nar_hashes(&self, job: &RebuildJob) -> Result<BTreeSet<NarHash>, Error> {

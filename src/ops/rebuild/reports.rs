@@ -1,6 +1,7 @@
 //! Tells the project how far each vote has come (invariant 58), and the builder's owner whether the registry takes votes.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use futures_util::stream::{self, StreamExt as _};
 use quorate_rebuild::job::RebuildJob;
@@ -58,7 +59,7 @@ impl RebuildRun<'_> {
 
     /// A row for each repository that denies this builder's uploads. Otherwise, that would only show at the next release.
     pub(super) async fn list_upload_denials(&self, rows: &[RebuildRow]) -> Vec<RebuildRow> {
-        if !self.checks_upload
+        if self.is_upload_checked.swap(true, Ordering::Relaxed)
             || !self.stores_votes()
             || rows.iter().any(|row| row.status == RebuildStatus::Voted)
         {
@@ -69,11 +70,16 @@ impl RebuildRun<'_> {
             self.scope.projects.iter().map(|project| self.vote_repository(&project.repository)).collect();
         let mut denials = Vec::new();
         for place in places {
-            // An outage shows nothing about the login.
-            if let Ok(Some(denial)) = self.step_registry().for_new_run().find_upload_denial(place).await {
-                let error = Error::undecided("this builder cannot store votes").wrap(denial.into());
-                denials
-                    .push(RebuildRow::new(place, None, None).with_error(&self.offer_own_repository(error)));
+            match self.step_registry().for_new_run().find_upload_denial(place).await {
+                Ok(None) => {}
+                Ok(Some(denial)) => {
+                    let error = Error::undecided("this builder cannot store votes").wrap(denial.into());
+                    denials.push(
+                        RebuildRow::new(place, None, None).with_error(&self.offer_own_repository(error)),
+                    );
+                }
+                // An outage shows nothing about the login.
+                Err(_) => self.is_upload_checked.store(false, Ordering::Relaxed),
             }
         }
         denials

@@ -108,13 +108,12 @@ impl RebuildRun<'_> {
         build: BuildPredicate,
         row: RebuildRow,
     ) -> Result<RebuildRow, Error> {
-        let Some(content) = Box::pin(self.fit_to_other_votes(job, build.content)).await? else {
+        if !Box::pin(self.fits_other_votes(job, &build.content)).await? {
             let detail = "the image is identical, but another vote states another narHash, so this vote could block the release";
             return Ok(row
                 .with_status(RebuildStatus::Differs, detail)
                 .with_hint(OTHER_NAR_HASH_HINT.to_owned()));
-        };
-        let build = BuildPredicate { content, ..build };
+        }
 
         let record_dissent = false;
         Ok(match self.attest_if_signing(job, build.clone(), record_dissent).await? {

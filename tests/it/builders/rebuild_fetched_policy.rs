@@ -3,7 +3,7 @@
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
-use quorate_bed::{Registry, RegistryOptions};
+use quorate_bed::{Registry, RegistryOptions, Witness};
 use quorate_support::upstream::{UpstreamProject, list_build_statuses};
 use quorate_support::{ProgramOutput, SOURCE, build_image, describe_cell};
 
@@ -174,6 +174,19 @@ fn list_hostile_edits(project: &UpstreamProject, foreign_host: &str) -> Vec<(&'s
         "[trust.default]\ntransparency = \"none\"".to_owned(),
         "[trust.default]\nlogs = 2".to_owned(),
         format!(
+            "[trust.default]\nwitnesses = 1\nwitness_keys = [\"{}\"]",
+            Witness::start("witness.example").key()
+        ),
+        format!(
+            "[[anchor]]\nkind = \"contract\"\naddress = \"0x{}\"\nchain = 1\nquorum = 2\n\
+             rpc = [\"http://{foreign_host}\"]\nmax_age = \"6h\"",
+            "1".repeat(40)
+        ),
+        format!(
+            "[[builder]]\nname = \"added\"\noperator = \"Added\"\ntrust = \"other\"\nclaims = \"workflow\"\n\
+             issuer = \"https://{foreign_host}\"\nsan = \"thief@example.org\"\n[trust.other]\nlogs = 2"
+        ),
+        format!(
             "[[waive]]\nstatement = \"sha256:{}\"\nreason = \"x\"\nuntil = 2099-01-01T00:00:00Z",
             "1".repeat(64)
         ),
@@ -198,6 +211,37 @@ fn list_hostile_edits(project: &UpstreamProject, foreign_host: &str) -> Vec<(&'s
     edits
 }
 
+fn list_hostile_policies(project: &UpstreamProject, foreign_host: &str) -> Vec<String> {
+    let honest = project.env.read_policy();
+    let apply = |(old, new): (&str, String)| {
+        assert!(honest.contains(old), "{old}");
+        if old.is_empty() { format!("{honest}\n{new}\n") } else { honest.replace(old, &new) }
+    };
+    list_hostile_edits(project, foreign_host).into_iter().map(apply).collect()
+}
+
+/// Each release has its quorum without `basement`, whose vote must not end that.
+#[test]
+fn no_vote_under_a_hostile_policy_ends_an_approval() {
+    let project = new_project();
+    let foreign = Registry::start(RegistryOptions::default());
+    let mut counted_votes = 0;
+
+    for (minor, policy) in list_hostile_policies(&project, &foreign.host()).iter().enumerate() {
+        project.push_policy(policy);
+        let git_ref = format!("refs/tags/v1.{minor}.0");
+        let commit = publish_and_vote(&project, &format!("v1.{minor}.0"));
+        project.vote(&commit, &git_ref, IMAGE, &["--builder", "garnix", "--key", "garnix.key"]);
+
+        follow(&project, &["--ref", &git_ref]);
+        assert!(project.is_approved(&commit), "{policy}");
+        counted_votes += usize::from(describe_vote(&project, &commit) == "counted");
+    }
+
+    assert!(counted_votes >= 10, "only {counted_votes} policies have led to a vote");
+    assert!(foreign.requests().is_empty());
+}
+
 /// The attacker can push to the default branch, and has CI's key. `basement` must vote for none of these releases.
 #[test]
 fn no_field_of_a_hostile_policy_approves_or_blocks_a_release() {
@@ -215,16 +259,11 @@ fn no_field_of_a_hostile_policy_approves_or_blocks_a_release() {
     project.git(&["switch", "--quiet", "main"]);
     let log_entries = project.env.bed.log.size();
 
-    for (old, new) in list_hostile_edits(&project, &foreign.host()) {
-        assert!(honest.contains(old), "{old}");
-        project.push_policy(&if old.is_empty() {
-            format!("{honest}\n{new}\n")
-        } else {
-            honest.replace(old, &new)
-        });
+    for policy in list_hostile_policies(&project, &foreign.host()) {
+        project.push_policy(&policy);
         let run = follow(&project, &["--ref", "refs/*"]);
-        assert!(run.stderr.contains("using the policy"), "{new} is no valid policy: {}", run.stderr);
-        assert_eq!(project.env.bed.log.size(), log_entries, "{new}: {}", run.stdout);
+        assert!(run.stderr.contains("using the policy"), "{policy} is no valid policy: {}", run.stderr);
+        assert_eq!(project.env.bed.log.size(), log_entries, "{policy}: {}", run.stdout);
     }
 
     assert!(foreign.requests().is_empty());
@@ -246,6 +285,35 @@ fn a_vote_states_the_source_of_the_owner() {
     assert!(!project.is_approved(&commit));
 }
 
+/// Votes for `v1.0.0` as a merge job does.
+fn vote_with_digests(project: &UpstreamProject, commit: &str, builder: &str) {
+    let vote = format!(
+        "mkdir digests; quorate push {IMAGE} {} --digest-file digests/amd64
+        quorate attest {} --digests digests --builder {builder} --key {builder}.key --commit {commit} --sequence 1763700000 \\
+            --source-uri {SOURCE} --ref refs/tags/v1.0.0 --target app --no-infer --policy quorate.toml",
+        project.env.repository(),
+        project.candidate(commit)
+    );
+    ProgramOutput::from_command(&mut project.env.example_command(&vote)).exits(0);
+}
+
+/// The verifier does not trust `garnix`, which the attacker has added to the policy.
+#[test]
+fn a_vote_before_that_of_ci_does_not_change_the_nar_hash_of_a_flake() {
+    let project = new_project();
+    project.env.edit_policy("quorum = 2", "quorum = 2\nagree = \"image\"");
+    project.push_policy(&project.env.read_policy());
+    let commit = publish_candidate(&project, "v1.0.0", "honest");
+    vote_with_digests(&project, &commit, "garnix");
+    assert_eq!(list_build_statuses(&follow(&project, &[]).exits(0)), ["v1.0.0 voted"]);
+
+    project.env.edit_policy("\nagree = \"image\"", "");
+    project.env.quorate(&["key", "generate", "other.key"]).exits(0);
+    project.env.edit_policy("garnix.key.pub", "other.key.pub");
+    project.vote(&commit, "refs/tags/v1.0.0", IMAGE, &[]);
+    assert!(project.is_approved(&commit));
+}
+
 #[test]
 fn a_flake_joins_a_merge_job_and_a_command_signs_its_own_archive() {
     let project = new_project();
@@ -253,14 +321,7 @@ fn a_flake_joins_a_merge_job_and_a_command_signs_its_own_archive() {
     project.push_policy(&project.env.read_policy());
 
     let merged = publish_candidate(&project, "v1.0.0", "merged");
-    let vote = format!(
-        "mkdir digests; quorate push {IMAGE} {} --digest-file digests/amd64
-        quorate attest {} --digests digests --key github.key --commit {merged} --sequence 1763700000 \\
-            --source-uri {SOURCE} --ref refs/tags/v1.0.0 --target app --no-infer --policy quorate.toml",
-        project.env.repository(),
-        project.candidate(&merged)
-    );
-    ProgramOutput::from_command(&mut project.env.example_command(&vote)).exits(0);
+    vote_with_digests(&project, &merged, "github");
     let repacked = publish_with_other_nar_hash(&project, "v1.1.0");
 
     let run = follow(&project, &[]).exits(1).notes("`--policy FILE`");
@@ -275,5 +336,5 @@ fn a_flake_joins_a_merge_job_and_a_command_signs_its_own_archive() {
 
     // The limit of invariant 57, for a verifier that compares narHashes.
     project.env.edit_policy("\nagree = \"image\"", "");
-    assert!(project.is_approved(&merged) && !project.is_approved(&repacked));
+    assert!(!project.is_approved(&merged) && !project.is_approved(&repacked));
 }
