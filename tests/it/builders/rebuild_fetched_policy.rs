@@ -169,19 +169,24 @@ fn list_hostile_edits(project: &UpstreamProject, foreign_host: &str) -> Vec<(&'s
         "systems = [\"x86_64-linux\"]\norganisation = \"x\"\njurisdiction = \"x\"\ninfrastructure = \"x\"",
         "revoked = \"compromised\"",
     ];
+    let witness = Witness::start("witness.example").key();
+    let log = project
+        .env
+        .quorate(&["anchor", "key", &format!("{foreign_host}/acme/app"), "log.key"])
+        .exits(0)
+        .stdout;
+    let log = log.lines().next().unwrap();
+    project.env.write(
+        "origin/releases.tlog",
+        format!("{log}\nwitness one {witness} http://{foreign_host}/\nquorum one\n"),
+    );
+
     let appended = [
+        "[[anchor]]\nlog = \"releases.tlog\"\nmax_age = \"7d\"".to_owned(),
         format!("[trust.default]\ntuf = \"http://{foreign_host}\"\ntuf_root = \"github.key.pub\""),
         "[trust.default]\ntransparency = \"none\"".to_owned(),
         "[trust.default]\nlogs = 2".to_owned(),
-        format!(
-            "[trust.default]\nwitnesses = 1\nwitness_keys = [\"{}\"]",
-            Witness::start("witness.example").key()
-        ),
-        format!(
-            "[[anchor]]\nkind = \"contract\"\naddress = \"0x{}\"\nchain = 1\nquorum = 2\n\
-             rpc = [\"http://{foreign_host}\"]\nmax_age = \"6h\"",
-            "1".repeat(40)
-        ),
+        format!("[trust.default]\nwitnesses = 1\nwitness_keys = [\"{witness}\"]"),
         format!(
             "[[builder]]\nname = \"added\"\noperator = \"Added\"\ntrust = \"other\"\nclaims = \"workflow\"\n\
              issuer = \"https://{foreign_host}\"\nsan = \"thief@example.org\"\n[trust.other]\nlogs = 2"
