@@ -152,8 +152,10 @@ run_group_peers() {
 }
 
 run_group_forge() {
+    local flakes=(nix_matrix:: merge_job::a_flake_)
     prepare_peer_tests
-    stage forge with_nix current-nix run_peer_tests --test-threads "$PEER_TEST_THREADS"
+    stage forge with_nix current-nix run_peer_tests --test-threads "$PEER_TEST_THREADS" "${flakes[@]/#/--skip=}"
+    stage forge-flakes with_nix current-nix without_root run_own_account_tests "${flakes[@]}"
 }
 
 run_group_dockerfiles() {

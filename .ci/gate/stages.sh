@@ -180,10 +180,12 @@ without_root() {
         chmod 755 "$scratch"
         mkdir -p "$scratch/open"
         install -d -o 65534 -g 65534 "$scratch/nobody"
+        echo "$(id --name --user 65534):1000000:65536" >"$scratch/subordinate-ids"
         # The tools are in the home folder of root. Only in this namespace, the empty upper layer opens that folder.
         cat >"$scratch/nobody-runner" <<RUNNER
 #!/bin/sh
 exec unshare --mount sh -c 'mount -t overlay -o "lowerdir=$scratch/open:\$HOME" home "\$HOME" && HOME="$scratch/nobody" &&
+    mount --bind "$scratch/subordinate-ids" /etc/subuid && mount --bind "$scratch/subordinate-ids" /etc/subgid &&
     exec setpriv --reuid 65534 --regid 65534 --clear-groups "\$@"' sh "\$@"
 RUNNER
         set_runner "$scratch/nobody-runner"

@@ -399,6 +399,10 @@ pub(crate) fn build_image(
     // For a static program, ldd may fail.
     let libraries = ProgramOutput::from_command(clean_command("ldd").arg(program)).stdout;
     let libraries = libraries.split_whitespace().filter_map(|word| word.strip_prefix('/'));
+    // The libraries of a compiler may be outside the usual folders, and the image has no `ld.so.cache`.
+    let folders: Vec<_> =
+        libraries.clone().map(|library| format!("/{}", library.rsplit_once('/').unwrap().0)).collect();
+    let search_path = format!("LD_LIBRARY_PATH={}", folders.join(":"));
     let place = format!("bin/{}", program.file_name().unwrap().display());
     let mut contents = vec![(&*place, fs::read(program).unwrap())];
     contents.extend(libraries.map(|library| (library, fs::read(format!("/{library}")).unwrap())));
@@ -408,8 +412,7 @@ pub(crate) fn build_image(
     let entrypoint = format!("/{place}");
     let entrypoint: Vec<&str> = iter::once(&*entrypoint).chain(arguments.iter().copied()).collect();
     let mut config: Value = serde_json::from_slice(&image.config).unwrap();
-    config["config"] =
-        json!({ "User": "65532:65532", "Entrypoint": entrypoint, "Labels": { "version": version } });
+    config["config"] = json!({ "User": "65532:65532", "Entrypoint": entrypoint, "Env": [search_path], "Labels": { "version": version } });
     image.with_config(config.to_string().into_bytes())
 }
 

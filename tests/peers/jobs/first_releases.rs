@@ -295,7 +295,7 @@ impl<'a> Project<'a> {
         let mut rebuild = env.example_command(&format!(
             "cd repository; quorate rebuild --policy quorate.toml --key ../basement.key --creds-env LOGIN \
              --trusted-root trusted_root.json --source \"$PWD\" --source-uri git+{origin} --ref v{version} \
-             --platform {platforms} --network --min-free 0 --build 'sh ./build-image'"
+             --on-branch main,hotfix --platform {platforms} --network --min-free 0 --build 'sh ./build-image'"
         ));
         let (daemon, client) = (buildkit.join("buildkitd"), buildkit.join("buildctl"));
         rebuild

@@ -92,7 +92,8 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _,
         &project.checkout.path("second/log"),
         |log| log.contains(" open\n").then(|| log.to_owned()),
     );
-    assert_output_is_shown(&read_printed_block(BUILDER_PAGE, "2 new votes"), &first_round);
+    let shown = project.fill_in_registry(&read_printed_block(BUILDER_PAGE, "2 new votes"));
+    assert_output_is_shown(&shown, &first_round);
 
     project.edit_policy("quorum = 1", "quorum = 2");
     let preview = preview_policy(|script| project.shell(script)).exits(1).stdout;

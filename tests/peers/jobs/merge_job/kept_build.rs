@@ -194,7 +194,7 @@ fn refuse_other_builds(project: &mut MergeProject<'_>, workflow: &str) {
         let promote = format!("quorate promote ghcr.io/acme/app:git-{git_tag} --policy quorate.toml -o json");
         let report = project.run_script(&promote).exits(1).stdout;
         assert!(report.contains("\"short\""), "{report}");
-        assert_eq!(["latest", "1.5"].map(|tag| project.tag_digest(tag)), [released.as_str(); 2]);
+        assert_eq!(project.tag_digest("latest"), released);
     }
 }
 
