@@ -9,6 +9,8 @@ use quorate_types::text::strip_hidden_chars;
 /// The lines are searched in so many bytes at the end of the log.
 const SEARCHED_BYTES: u64 = 32 << 10;
 const MAX_SHOWN_LINES: usize = 20;
+/// A current Nix prints a trace of about 20 lines after the message of git or ssh.
+const MAX_LINES_OF_NIX_ERROR: usize = 60;
 
 /// The whole lines in the last `bytes` of a log.
 pub(crate) fn read_log_tail(log: &Path, bytes: u64) -> io::Result<String> {
@@ -23,12 +25,21 @@ pub(crate) fn read_log_tail(log: &Path, bytes: u64) -> io::Result<String> {
 
 /// The last lines of a log, safe to print.
 pub(crate) fn read_last_lines(log: &Path) -> io::Result<Vec<String>> {
+    read_lines_at_end(log, MAX_SHOWN_LINES)
+}
+
+/// The last lines of a log of Nix, among which is the cause of its error.
+pub(crate) fn read_nix_error(log: &Path) -> io::Result<Vec<String>> {
+    read_lines_at_end(log, MAX_LINES_OF_NIX_ERROR)
+}
+
+fn read_lines_at_end(log: &Path, count: usize) -> io::Result<Vec<String>> {
     let end = remove_colors(&read_log_tail(log, SEARCHED_BYTES)?);
     // A progress bar ends its lines with a carriage return.
     let whole = end.lines().filter_map(|line| line.trim_end().rsplit('\r').next());
     let shown = whole.filter(|line| !line.is_empty() && !is_stack_frame(line));
     let mut lines: Vec<String> = shown.map(|line| strip_hidden_chars(&line.replace('\t', "    "))).collect();
-    Ok(lines.split_off(lines.len().saturating_sub(MAX_SHOWN_LINES)))
+    Ok(lines.split_off(lines.len().saturating_sub(count)))
 }
 
 /// Removes the sequences that set colours. Maven and Nix 2.8 print them even into a file.

@@ -13,7 +13,7 @@ use tokio::process::Command;
 use super::NO_FLAKE_HINT;
 use super::machine_store::{CheckedInputs, foreign_path_error};
 use super::store::{NixStore, StoreKind};
-use crate::build_log::read_last_lines;
+use crate::build_log::read_nix_error;
 use crate::failure_hint::find_nix_hint;
 use crate::git::isolated_git_command_in;
 use crate::log_writer::{run_logged, run_logged_in_full};
@@ -169,7 +169,7 @@ impl<'a> FlakeBuild<'a> {
         let evaluated =
             run_logged_in_full(self.flake_command("path-info").args(["--derivation", "-vvv"]), &log).await;
         if let Err(error) = evaluated {
-            let last_lines = read_last_lines(&log).unwrap_or_default().join("\n");
+            let last_lines = read_nix_error(&log).unwrap_or_default().join("\n");
             let build_log = self.folder.log_path();
             fs::write(&build_log, last_lines).map_err(unwritable_path_error(&build_log))?;
             return Err(self.add_hint(error));
@@ -200,7 +200,8 @@ impl<'a> FlakeBuild<'a> {
         }
 
         let read_log = || format!("read the log `{}`", self.folder.log_path().display());
-        let hint = find_nix_hint(&self.folder.last_log_lines()).map_or_else(read_log, str::to_owned);
+        let last_lines = read_nix_error(&self.folder.log_path()).unwrap_or_default();
+        let hint = find_nix_hint(&last_lines).map_or_else(read_log, str::to_owned);
         if self.written.has_submodules() || files::is_absent(&self.folder.source_folder().join(".gitmodules"))
         {
             return error.hint(hint);
