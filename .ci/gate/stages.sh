@@ -162,14 +162,29 @@ skip_peer_tests() {
     skip_stage "$2"
 }
 
+# Writes the script `open-home`, with which root runs a command in a mount namespace. There, an empty upper layer opens the home
+# folder, so that other accounts can run the tools in it.
+write_open_home() {
+    chmod 755 "$scratch"
+    mkdir -p "$scratch/open"
+    cat >"$scratch/open-home" <<SCRIPT
+exec unshare --mount sh -c 'mount -t overlay -o "lowerdir=$scratch/open:$HOME" home "$HOME" && exec "\$@"' sh "\$@"
+SCRIPT
+}
+
 # Tests that switch between accounts. Only the test program runs as root, so that cargo's files keep their owner: with_root FILTER
 with_root() {
+    local sudo=
     if ((EUID)); then
         if ! sudo --non-interactive true; then skip_peer_tests "$1" 'neither root nor sudo'; fi
-        # shellcheck disable=SC2016 # the script expands them
-        printf '#!/bin/sh\nexec sudo --preserve-env --set-home env "PATH=$PATH" "$@"\n' >"$scratch/root-runner"
-        set_runner "$scratch/root-runner"
+        sudo='sudo --preserve-env --set-home'
     fi
+    write_open_home
+    cat >"$scratch/root-runner" <<RUNNER
+#!/bin/sh
+exec $sudo env "PATH=\$PATH" sh "$scratch/open-home" "\$@"
+RUNNER
+    set_runner "$scratch/root-runner"
     run_peer_tests "$1"
 }
 
@@ -177,16 +192,13 @@ with_root() {
 # without_root COMMAND…
 without_root() {
     if ((EUID == 0)); then
-        chmod 755 "$scratch"
-        mkdir -p "$scratch/open"
+        write_open_home
         install -d -o 65534 -g 65534 "$scratch/nobody"
         echo "$(id --name --user 65534):1000000:65536" >"$scratch/subordinate-ids"
-        # The tools are in the home folder of root. Only in this namespace, the empty upper layer opens that folder.
         cat >"$scratch/nobody-runner" <<RUNNER
 #!/bin/sh
-exec unshare --mount sh -c 'mount -t overlay -o "lowerdir=$scratch/open:\$HOME" home "\$HOME" && HOME="$scratch/nobody" &&
-    mount --bind "$scratch/subordinate-ids" /etc/subuid && mount --bind "$scratch/subordinate-ids" /etc/subgid &&
-    exec setpriv --reuid 65534 --regid 65534 --clear-groups "\$@"' sh "\$@"
+exec sh "$scratch/open-home" sh -ec 'for file in /etc/subuid /etc/subgid; do mount --bind "$scratch/subordinate-ids" \$file; done
+    HOME="$scratch/nobody" exec setpriv --reuid 65534 --regid 65534 --clear-groups "\$@"' sh "\$@"
 RUNNER
         set_runner "$scratch/nobody-runner"
     fi

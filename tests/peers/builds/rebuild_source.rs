@@ -166,11 +166,12 @@ fn check_branch() {
     let refused = ["v1.0.0 source-off-branch"];
 
     // The work list and the result come from runs without the check.
-    sign(&project, &["--work", "work.json"]).exits(0);
+    let unchecked = ["--on-branch", "any", "--ref", "v1*"];
+    sign(&project, &[&unchecked[..], &["--work", "work.json"]].concat()).exits(0);
     let with_list = project.build_only(&[&BUILD[..], &on_branch, &["--work", "work.json"]].concat());
     assert_eq!(list_build_statuses(&with_list.exits(1)), refused);
     assert_eq!(project.read("builds.log"), "");
-    project.build_only(&BUILD).exits(0);
+    project.build_only(&[&BUILD[..], &unchecked].concat()).exits(0);
 
     project.install_script("notify", "cat >~/notification");
     project.env.bed.registry.clear_requests();

@@ -96,7 +96,7 @@ fn input_over_ssh(user: TestAccount) {
 
     let hint = refused["builds"][0]["hint"].as_str().unwrap();
     let commands: Vec<&str> = hint.split('`').skip(1).step_by(2).collect();
-    assert_eq!(commands.len(), 2, "{hint}");
+    assert_eq!(commands.len(), 2, "{refused:#}");
     run(&format!("{}; quorate rebuild --key basement.key --retry", commands.join("; "))).exits(0);
     assert!(upstream.is_approved(&commit));
 }
@@ -121,7 +121,7 @@ fn writes_of_nix(account: TestAccount) {
     assert!(upstream.is_approved(&commit));
 
     // A new ref would start the hook.
-    project.run_shell("git -c safe.directory='*' -C origin branch next");
+    account.run(upstream, &mut project.shell_command("git -C origin branch next")).exits(0);
     account.run(upstream, &mut project.rebuild_command(&[])).exits(0);
     assert!(!upstream.env.path("ran-beside-the-key").exists());
     assert_eq!(upstream.read("victim"), "unchanged");
