@@ -174,15 +174,15 @@ SCRIPT
 
 # Tests that switch between accounts. Only the test program runs as root, so that cargo's files keep their owner: with_root FILTER
 with_root() {
-    local sudo=
+    local sudo=()
     if ((EUID)); then
         if ! sudo --non-interactive true; then skip_peer_tests "$1" 'neither root nor sudo'; fi
-        sudo='sudo --preserve-env --set-home'
+        sudo=(sudo --preserve-env --set-home)
     fi
     write_open_home
     cat >"$scratch/root-runner" <<RUNNER
 #!/bin/sh
-exec $sudo env "PATH=\$PATH" sh "$scratch/open-home" "\$@"
+exec ${sudo[*]} env "PATH=\$PATH" sh "$scratch/open-home" "\$@"
 RUNNER
     set_runner "$scratch/root-runner"
     run_peer_tests "$1"

@@ -119,8 +119,7 @@ pub(super) async fn copy_release_records(
     destination: &Repository,
     image: &Descriptor,
 ) -> Result<(), Error> {
-    let attached =
-        registry.fetch_proofs(source, image.digest).await?.map(parse_release_records).unwrap_or_default();
+    let attached = registry.fetch_proofs(source, image.digest).await?.map_or_default(parse_release_records);
     attach_release_records(
         registry,
         destination,
@@ -147,7 +146,7 @@ fn merge_release_records(
     subject: &Descriptor,
     mut releases: Vec<ReleaseRecord>,
 ) -> Result<Option<Manifest>, Error> {
-    let known = old_manifest.clone().map(parse_release_records).unwrap_or_default();
+    let known = old_manifest.clone().map_or_default(parse_release_records);
     releases.retain(|release| !known.contains(release));
     if releases.is_empty() {
         return Ok(None);

@@ -126,7 +126,7 @@ fn is_record_of_verdict(release: &ReleaseRecord, names: &RepositoryNameHashes, v
 
 /// The release records that are attached to an image, with or without a log proof.
 pub fn parse_release_records(manifest: Vec<u8>) -> Vec<ReleaseRecord> {
-    let layers = Manifest::parse(manifest).map(|manifest| manifest.layers).unwrap_or_default();
+    let layers = Manifest::parse(manifest).map_or_default(|manifest| manifest.layers);
     layers.into_iter().filter_map(parse_record_layer).collect()
 }
 
