@@ -6,7 +6,7 @@
 readonly COMPILER='cc gcc ar as ld nm objcopy ranlib strip'
 readonly SHELL_AND_UTILITIES='sh awk basename cat chmod cmp cp cut date dd diff dirname env expr false find
     grep head id kill ln ls mkdir mkfifo mktemp mv od printf pwd rm rmdir sed sleep sort tail tar tee test
-    touch tr true uname uniq wc xargs'
+    touch tr true uname uniq unshare wc xargs'
 
 is_fresh_clone=false
 

@@ -11,6 +11,7 @@ jobs:
     with:
       namespace: cavinsresearch
       builder: github
+      policy: quorate.toml
 
   release:
     needs: images

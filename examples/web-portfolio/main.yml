@@ -11,6 +11,7 @@ jobs:
       image-name: web-portfolio
       namespace: cottand
       builder: github
+      policy: quorate.toml
 
   release:
     needs: image

@@ -61,8 +61,6 @@ pub(super) struct ApprovalArgs {
     #[arg(long, value_name = "NAME", env = "QUORATE_ENVIRONMENT")]
     environment: Option<String>,
     /// Accept only an image of this commit
-    ///
-    /// Without this option, `promote` in the job of a git tag expects the commit of that job.
     #[arg(long, value_name = "COMMIT", default_value = NO_REQUIREMENT, env = "QUORATE_EXPECT_COMMIT")]
     pub(super) expect_commit: ValueOrAny<CommitHash>,
 }

@@ -107,5 +107,5 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
     run_examples(&user, "explain", &[]);
 
     let strict = concat!(env!("CARGO_MANIFEST_DIR"), "/policies/strict.toml");
-    run_examples(&user, "policy check", &[("quorate.toml", strict)]);
+    run_examples(&user, "policy check", &[("--strict", &format!("{strict} --strict"))]);
 }

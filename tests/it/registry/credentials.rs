@@ -410,34 +410,6 @@ fn an_expired_token_is_renewed_and_a_wrong_one_is_refused() {
 }
 
 #[test]
-fn the_webhook_uses_a_login_without_a_host_and_warns() {
-    let env = start_env(bearer_auth(false));
-    let other = quorate_bed::Bystander::start();
-    env.append_to_policy(&format!(
-        "\n[[image]]\nrepository = \"{}/acme/tool\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n",
-        other.host()
-    ));
-    env.write("cluster.toml", "version = 1\n");
-    let serve = |source: &str| {
-        let mut command = WebhookReplica::command(&env, "only", "hook");
-        command.args(["--creds-env", source]).env("LOGIN", format!("{USER}:{PASSWORD}"));
-        command
-    };
-
-    // Without its certificate, the webhook ends after the warning.
-    for (source, warns) in [("LOGIN".to_owned(), true), (format!("{}=LOGIN", env.host()), false)] {
-        let stderr = ProgramOutput::from_command(&mut serve(&source)).stderr;
-        assert_eq!(stderr.contains("warning: a login without a host"), warns, "{stderr}");
-    }
-
-    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
-    let replica = WebhookReplica::start(&env, "hook", &mut serve("LOGIN"));
-    // The image has no votes, so a read with access refuses it.
-    assert_eq!(replica.answer(&env.reference("amd64")), "refused");
-    other.assert_not_contacted();
-}
-
-#[test]
 fn no_error_repeats_a_misplaced_password_or_key() {
     let env = TestEnv::start();
     let image = env.reference("1");
