@@ -13,8 +13,8 @@ make_runner() {
     cat >"$scratch/runner" <<'RUNNER'
 #!/bin/sh
 case $1 in
-*/deps/signing_program-* | */deps/contract-* | */deps/peers-*) exec "$@" ;;
-*/deps/*) RUSTC_BOOTSTRAP=1 exec "$@" -Z unstable-options --report-time ;;
+*/out/signing_program-* | */out/contract-* | */out/peers-*) exec "$@" ;;
+*/debug/build/*/out/*) RUSTC_BOOTSTRAP=1 exec "$@" -Z unstable-options --report-time ;;
 *) exec "$@" ;;
 esac
 RUNNER

@@ -225,9 +225,7 @@ share_dependencies() {
     cargo build --example quickstart
     rm -rf "$1"
     mkdir -p "$1/debug"
-    cp --archive "$built/debug/.fingerprint" "$1/debug"
-    cp --archive --link "$built"/debug/{build,deps} "$1/debug"
-    rm -r "$1/debug"/{.fingerprint/quorate-*,deps/*quorate*}
+    tar --create --format=posix --directory "$built/debug" --anchored --exclude=build/quorate{,'-*'} build | tar --extract --directory "$1/debug"
 }
 
 # The published program lacks this feature, so these tests always use the program that cargo builds.
@@ -341,7 +339,7 @@ install_with_cargo() {
     share_dependencies "$built"
     (cd "$away" && "${install[@]}" "${crate[@]}" --path "quorate-$version" --root crate)
     # cargo takes one source of quorate for the other.
-    rm -r "$built/debug/.fingerprint"/quorate-*
+    rm -r "$built/debug/build"/quorate{,-*}
     (cd "$away" && "${install[@]}" --git "file://$here" --root git quorate)
     rm -r "$built"
 }
