@@ -11,7 +11,6 @@ jobs:
     with:
       namespace: cavinsresearch
       builder: github
-      policy: quorate.toml
 
   release:
     needs: images

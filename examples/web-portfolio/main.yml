@@ -11,7 +11,6 @@ jobs:
       image-name: web-portfolio
       namespace: cottand
       builder: github
-      policy: quorate.toml
 
   release:
     needs: image

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::tag_rules::format_sources_line;
 use crate::workflow::{COPIED_IMAGES_WORKFLOW_PATH, IMAGES_WORKFLOW_PATH};
-use crate::{Forge, POLICY_PATH, ProjectSettings};
+use crate::{Forge, ProjectSettings};
 
 /// The comment below a `san` with `*`. Older webhooks refuse the setting, so `init` does not make it.
 const MONITOR_COMMENT: &str = "# `quorate monitor` cannot search the public Rekor v1 for a `san` with `*`. To monitor this builder, \
@@ -17,7 +17,7 @@ const KEY_COMMENT: &str = "# A key can state any ref. So everyone who can run a 
 impl ProjectSettings {
     pub(super) fn generate_policy(&self) -> String {
         format!(
-            r#"# The released images and their builders. `quorate policy check {POLICY_PATH}` explains this policy.
+            r#"# The released images and their builders. `quorate policy check` explains this policy.
 version = 1
 {trust}
 {image}

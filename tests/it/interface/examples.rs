@@ -187,15 +187,16 @@ impl Project {
         ProgramOutput::from_command(&mut command)
     }
 
-    /// Writes the builds for both systems.
     /// Makes `origin` a forge that shares its branches with the checkout.
     fn serve_origin(&self) {
         let git = |arguments: &[&str]| run_git(self.env.folder(), arguments);
-        git(&["worktree", "add", "--quiet", "--force", "forge", "main"]);
+        let branch = self.git_ref.trim_start_matches("refs/heads/");
+        git(&["worktree", "add", "--quiet", "--force", "forge", branch]);
         let redirect = format!("url.{}.insteadOf", self.env.path("forge").display());
         git(&["config", &redirect, &git(&["config", "remote.origin.url"])]);
     }
 
+    /// Writes the builds for both systems.
     fn build(&self) {
         for (architecture, system) in [AMD64, ARM64] {
             let built = build_image(architecture, "hello").docker_archive();
@@ -227,24 +228,21 @@ impl Project {
         let mut job = github_job(project, "main.yml", &self.git_ref, commit);
         job["job_workflow_ref"] = "OWNER/quorate/.github/workflows/images.yml@COMMIT".into();
         let candidate = format!("{repository}:git-{commit}");
-        let (policy, target, builder) = (&images["policy"], &images["package-name"], &images["builder"]);
+        let (target, builder) = (&images["package-name"], &images["builder"]);
         let descriptors = format!("descriptors-{}", images["image-name"]);
         for (architecture, system) in [AMD64, ARM64] {
             let steps = format!(
-                "quorate push result-{system} {repository} --tag-commit {commit} --suffix arch --policy {policy} \
-                 --descriptor {descriptors}
+                "quorate push result-{system} {repository} --tag-commit {commit} --suffix arch --descriptor {descriptors}
                  quorate attest {candidate}-{architecture} --builder {builder} --identity-token env:TOKEN \
-                 --result result-{system} --target {target} --policy {policy}"
+                 --result result-{system} --target {target}"
             );
             self.run(Runner::GitHub, &steps, &[("TOKEN", &self.github.token(&job))]).exits(0);
         }
-        let assemble = format!("quorate assemble {candidate} --descriptor {descriptors} --policy {policy}");
+        let assemble = format!("quorate assemble {candidate} --descriptor {descriptors}");
         self.run(Runner::GitHub, &assemble, &[]).exits(0);
         let index = self.resolve(&candidate).unwrap();
-        let promote = format!(
-            "quorate promote {candidate} --policy {policy} --tag {} --expect-commit {commit}",
-            release["tags"]
-        );
+        let promote =
+            format!("quorate promote {candidate} --tag {} --expect-commit {commit}", release["tags"]);
 
         // One operator is not enough, however many platforms it built.
         self.env.bed.registry.clear_requests();
@@ -254,7 +252,7 @@ impl Project {
 
         for (_, system) in [AMD64, ARM64] {
             let attest = format!(
-                "quorate attest {candidate} --key {other}.key --result result-{system} --target {target} --policy {policy}"
+                "quorate attest {candidate} --key {other}.key --result result-{system} --target {target}"
             );
             self.run(Runner::OwnMachine, &attest, &[]).exits(0);
         }
@@ -267,6 +265,7 @@ impl Project {
 fn web_portfolio_needs_the_vote_of_a_machine_at_home() {
     let workflow = fs::read_to_string(example_path("web-portfolio/main.yml")).unwrap();
     let project = Project::new("web-portfolio", "ghcr.io");
+    project.serve_origin();
     project.run_release(
         &with_values(&workflow, "images.yml"),
         &with_values(&workflow, "release.yml"),
@@ -278,6 +277,7 @@ fn web_portfolio_needs_the_vote_of_a_machine_at_home() {
 fn each_image_of_toolbox_is_released_separately() {
     let workflow = fs::read_to_string(example_path("toolbox/nix.yml")).unwrap();
     let project = Project::new("toolbox", "ghcr.io");
+    project.serve_origin();
     for image in ["zeus", "tool"] {
         let workflow = workflow.replace("${{ matrix.image }}", image);
         let mut images = with_values(&workflow, "images.yml");

@@ -88,7 +88,6 @@ jobs:
       COMMIT: ${{ github.event.inputs.release && 'any' || github.sha }}
       QUORATE_PROMOTE_REF: ${{ github.event.inputs.release && 'any' || github.ref || 'any' }}
       # Each command fetches the policy from the default branch, and follows it during a wait.
-      QUORATE_POLICY: quorate.toml
       QUORATE_FETCH_POLICY: 'true'
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{ __registry_user__ }}:${{ secrets.REGISTRY_TOKEN }}

@@ -57,7 +57,6 @@ jobs:
       registry: __registry__
       commit-prefix: __variant_prefix__
       description: __description__
-      policy: 'quorate.toml'
       trusted-root: 'trusted_root.json' #if has_trusted_root
       signing-config: 'signing_config.json' #if has_signing_config
       tag-with-ref: true #if build

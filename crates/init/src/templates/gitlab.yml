@@ -12,7 +12,6 @@ include:
       repository: __repository__
       commit-prefix: __variant_prefix__
       description: __description__
-      policy: 'quorate.toml'
       tag-with-ref: true #if build
       adopt: __adopt__
       allow-pending: true #if allows_pending
