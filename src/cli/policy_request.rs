@@ -181,7 +181,7 @@ impl PolicyRequest<'_> {
         let path = or_default_policy(self.path);
         let shown = format_path(path);
         let git_tag = match Box::pin(find_git_tag_of_policy(path)).await {
-            Ok(Some(git_tag)) => to_printable_line(&git_tag),
+            Ok(Some(git_tag)) => git_tag,
             Ok(None) => return Ok(()),
             Err(why) => {
                 let doubt =
@@ -201,13 +201,19 @@ impl PolicyRequest<'_> {
         } else {
             session.typed.with_options(&["--fetch-policy"])
         };
-        let advice = if has_origin().await {
+        let advice = if let Some(checkout) = &git_tag.other_checkout {
+            to_printable_line(&format!(
+                "run the command in `{}`, with `--fetch-policy`. `--policy` is then a path on the default branch",
+                format_path(checkout)
+            ))
+        } else if has_origin().await {
             append_command("use the policy of the default branch, with `--fetch-policy`", fetching)
         } else {
             "check out the default branch, or add the remote `origin` and use `--fetch-policy`".to_owned()
         };
         Err(Error::invalid_request(format!(
-            "`{shown}` belongs to the checked-out git tag `{git_tag}`, and a release must not bring its own policy"
+            "`{shown}` belongs to the checked-out git tag `{}`, and a release must not bring its own policy",
+            to_printable_line(&git_tag.name)
         ))
         .hint("a job without a git login can name a commit of the default branch with `--policy-ref`, or pin the policy with `--policy-digest`")
         .add_hint(advice))

@@ -372,7 +372,9 @@ fn a_git_tag_brings_no_policy_through_another_checkout() {
     };
     let above = |policy: &str| project.run(&format!("cd ..; {IN_JOB}; {}", verify(policy)));
 
-    above("job/quorate.toml").exits(2).notes(PROBLEM);
+    above("job/quorate.toml").exits(2).notes(PROBLEM).notes("/job`, with `--fetch-policy`");
+    let advised = format!("cd ..; {IN_JOB}; cd job; {} --fetch-policy", verify("quorate.toml"));
+    project.run(&advised).exits(0);
     project.run("cp quorate.toml copy").exits(0);
     above("job/copy").exits(0);
     above("laptop/quorate.toml").exits(0);

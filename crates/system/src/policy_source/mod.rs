@@ -36,7 +36,7 @@ pub use local_changes::LocalChange;
 pub use named_commit::NamedCommit;
 use quorate_types::error::Error;
 use quorate_verify::attestation::CommitHash;
-pub use release_checkout::{find_git_tag_of_policy, list_default_branch_commits};
+pub use release_checkout::{GitTagOfPolicy, find_git_tag_of_policy, list_default_branch_commits};
 pub use remote_branch::{FetchOptions, FetchedCommit};
 
 use self::commit_files::PathEnd;

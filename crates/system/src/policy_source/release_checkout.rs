@@ -7,19 +7,27 @@ use quorate_verify::attestation::CommitHash;
 use super::checkout::{CheckoutFolders, UNREADABLE_CHECKOUT, find_folder_with_git_data, resolve_folder_of};
 use crate::ci::{git, origin};
 
+/// A checked-out git tag that has brought a policy.
+pub struct GitTagOfPolicy {
+    /// The name, without `refs/tags/`.
+    pub name: String,
+    /// The top folder of the git tag's checkout, unless the command runs in that checkout.
+    pub other_checkout: Option<PathBuf>,
+}
+
 /// The git tag from which `policy` comes: that of the current checkout, or that of the CI job in another checkout.
 ///
 /// # Errors
 /// The reason as text, if `policy` is inside a checkout that `git` cannot read.
-pub async fn find_git_tag_of_policy(policy: &Path) -> Result<Option<String>, String> {
+pub async fn find_git_tag_of_policy(policy: &Path) -> Result<Option<GitTagOfPolicy>, String> {
     match find_in_current_checkout(policy).await? {
         None => find_in_other_checkout(policy).await,
-        found => Ok(found),
+        Some(name) => Ok(Some(GitTagOfPolicy { name, other_checkout: None })),
     }
 }
 
 /// A job can check out its git tag in a folder below the current one, as with the input `path` of actions/checkout.
-async fn find_in_other_checkout(policy: &Path) -> Result<Option<String>, String> {
+async fn find_in_other_checkout(policy: &Path) -> Result<Option<GitTagOfPolicy>, String> {
     let Some(job) = origin::find_git_tag_of_job().await else { return Ok(None) };
     let Ok(target) = policy.canonicalize() else { return Ok(None) };
     let Some(top) = target.ancestors().find(|folder| folder.join(".git").exists()) else { return Ok(None) };
@@ -35,7 +43,8 @@ async fn find_in_other_checkout(policy: &Path) -> Result<Option<String>, String>
     let is_at_git_tag = read(&["branch", "--show-current"]).await?.is_empty()
         && commit_of("HEAD").await? == commit_of(job.commit.as_str()).await?;
 
-    Ok((is_at_git_tag && is_any_tracked(top, &list_places_below(top, policy)).await?).then_some(job.name))
+    let is_of_git_tag = is_at_git_tag && is_any_tracked(top, &list_places_below(top, policy)).await?;
+    Ok(is_of_git_tag.then(|| GitTagOfPolicy { name: job.name, other_checkout: Some(top.to_owned()) }))
 }
 
 /// The git tag at which the current checkout is detached, if `policy` is one of its tracked files. `None` also if the default
