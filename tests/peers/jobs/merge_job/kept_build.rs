@@ -108,7 +108,8 @@ fn follow_guide([programs @ .., buildkit, _]: [&Path; 5], former: &str, prepare_
 
     let mut one_vote = add_policy_and_merge_job(&mut project, &prepare_build(&former));
     // The former workflow with one job gives `latest` no version tag.
-    if former.contains("tags: ghcr.io/acme/app:latest") {
+    let has_only_latest = former.contains("tags: ghcr.io/acme/app:latest");
+    if has_only_latest {
         let adopt = format!("--adopt previous,{}", project.tag_digest("latest"));
         one_vote = replace_printed(&one_vote, "--adopt previous", &adopt);
     }
@@ -123,7 +124,8 @@ fn follow_guide([programs @ .., buildkit, _]: [&Path; 5], former: &str, prepare_
     let workflow = replace_printed(&workflow, "--wait 1h", "--wait 1s");
     release_twice_with_two_votes(&mut project, &workflow);
     read_sbom_and_description(&project);
-    refuse_other_builds(&mut project, &workflow);
+    let moving_tags: &[&str] = if has_only_latest { &["latest"] } else { &["latest", "1.5"] };
+    refuse_other_builds(&mut project, &workflow, moving_tags);
     refuse_moving_frontend(&mut project, &workflow);
 }
 
@@ -177,7 +179,7 @@ fn read_sbom_and_description(project: &MergeProject<'_>) {
 }
 
 /// The workflow adds something that the script in git does not have.
-fn refuse_other_builds(project: &mut MergeProject<'_>, workflow: &str) {
+fn refuse_other_builds(project: &mut MergeProject<'_>, workflow: &str, moving_tags: &[&str]) {
     let released = project.tag_digest("latest");
     let other_dockerfile = project.read("repository/Dockerfile") + "COPY version /extra\n";
     project.checkout.env.write("repository/other.Dockerfile", other_dockerfile);
@@ -194,7 +196,9 @@ fn refuse_other_builds(project: &mut MergeProject<'_>, workflow: &str) {
         let promote = format!("quorate promote ghcr.io/acme/app:git-{git_tag} --policy quorate.toml -o json");
         let report = project.run_script(&promote).exits(1).stdout;
         assert!(report.contains("\"short\""), "{report}");
-        assert_eq!(project.tag_digest("latest"), released);
+        for tag in moving_tags {
+            assert_eq!(project.tag_digest(tag), released, "{tag}");
+        }
     }
 }
 
