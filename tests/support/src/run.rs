@@ -18,16 +18,8 @@ pub fn quorate_program() -> &'static Path {
             let program = std::fs::canonicalize(program).ok().filter(|file| file.ends_with("quorate"));
             return program.expect("QUORATE_BED_PROGRAM must name a file that is called `quorate`");
         }
-        // Cargo sets this variable for a running test since version 1.94.
-        if let Some(program) = std::env::var_os("CARGO_BIN_EXE_quorate") {
-            return program.into();
-        }
-        let mut folder = std::env::current_exe().unwrap();
-        folder.pop();
-        if folder.ends_with("deps") {
-            folder.pop();
-        }
-        folder.join("quorate")
+        let program = std::env::var_os("CARGO_BIN_EXE_quorate");
+        program.expect("run this with cargo, or name the program in QUORATE_BED_PROGRAM").into()
     });
     &PROGRAM
 }
