@@ -93,10 +93,10 @@ pub(super) struct AttestArgs {
     /// Store the vote in this repository. `verify` and `promote` then need `--votes-from`
     #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_VOTES_TO", conflicts_with = "no_attach")]
     votes_to: Option<Repository>,
-    /// Attach votes that were signed before. Needs `--public-key` or `--policy`
+    /// Attach votes that were signed before
     ///
-    /// The file is one vote (a Sigstore bundle), or an offline bundle. Each vote is verified and compared with the image.
-    /// Options for the build and for signing have no effect.
+    /// The file is an offline bundle, or one vote (a Sigstore bundle), which needs `--public-key` or `--policy`. Each vote is
+    /// verified and compared with the image. Options for the build and for signing have no effect.
     #[arg(long, value_name = "FILE", env = "QUORATE_ATTEST_VOTES", conflicts_with_all = ["vote_out", "no_attach", "record_dissent"])]
     votes: Option<PathBuf>,
     /// With `--votes`: public key of the signer
