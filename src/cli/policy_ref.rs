@@ -22,7 +22,7 @@ pub(super) const DEFAULT_POLICY: &str = "quorate.toml";
 pub(super) struct PolicyRefArg {
     /// Git branch or commit with the policy
     ///
-    /// For example `origin/main`. `--policy` is then its path, by default `quorate.toml`.
+    /// For example `origin/main`. `--policy` is then a path in it.
     #[arg(long, value_name = "REF", env = "QUORATE_POLICY_REF")]
     policy_ref: Option<String>,
     /// Read the policy from the git remote
