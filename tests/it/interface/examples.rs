@@ -246,7 +246,7 @@ impl Project {
 
         // One operator is not enough, however many platforms it built.
         self.env.bed.registry.clear_requests();
-        self.run(Runner::GitHub, &promote, &[]).exits(1).fails_with("missing on");
+        self.run(Runner::GitHub, &promote, &[]).exits(1).notes("missing on");
         assert!(self.env.bed.registry.writes().is_empty());
         assert_eq!(self.resolve(&format!("{repository}:{}", release["tags"])), None);
 
