@@ -242,6 +242,12 @@ impl FlakeRecipe {
             self.reset_temporary_folder(messages)?;
 
             let store = self.own_store(sandbox).await?;
+            // Only a run without the key gets here as root. That is no error, because containers run as root.
+            if sandbox.is_some() && is_root() {
+                messages.warn(
+                    "Nix runs as root, so a flake may take over this machine. Run `rebuild` in an account of its own",
+                );
+            }
             StoreChoice::make(&store, order.job.is_some(), messages).await
         };
         self.choice.get_or_try_init(choose).await
