@@ -365,7 +365,7 @@ deploy:
 
     let project = Project::create(node, "https://gitlab.com/acme/app", Auth::None);
     for file in FILES {
-        project.edit(file, "      policy:", "      wait: 1s\n      policy:");
+        project.edit(file, "      builder:", "      wait: 1s\n      builder:");
     }
     project.edit(FILES[1], "      wait:", "      allow-pending: true\n      wait:");
     let inputs = format!(
