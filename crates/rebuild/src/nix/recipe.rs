@@ -242,7 +242,7 @@ impl FlakeRecipe {
             self.reset_temporary_folder(messages)?;
 
             let store = self.own_store(sandbox).await?;
-            // Only a run without the key gets here as root. That is no error, because containers run as root.
+            // Users of `--check` rely on the sandbox, which does not confine root. `--build-only` promises none.
             if sandbox.is_some() && is_root() {
                 messages.warn(
                     "Nix runs as root, so a flake may take over this machine. Run `rebuild` in an account of its own",

@@ -58,12 +58,12 @@ fn refusal_of_root(account: TestAccount) {
     project.release("v1.0.0");
     let run = |script: &str| account.run(&project.upstream, &mut project.shell_command(script));
 
-    let building =
-        project.upstream.without_key_files(|| run("quorate rebuild --build-only builds --state building"));
-    let checking = run("cd origin; quorate rebuild --check --package app --state ../state");
-    for stderr in [building, checking].map(|output| output.exits(0).stderr) {
-        assert_eq!(stderr.contains("warning: Nix runs as root"), account == TestAccount::Root, "{stderr}");
-    }
+    project
+        .upstream
+        .without_key_files(|| run("quorate rebuild --build-only builds --state building"))
+        .exits(0);
+    let stderr = run("cd origin; quorate rebuild --check --package app --state ../state").exits(0).stderr;
+    assert_eq!(stderr.contains("warning: Nix runs as root"), account == TestAccount::Root, "{stderr}");
 
     let signing = run("quorate rebuild --key basement.key");
     if account == TestAccount::Root {
