@@ -169,13 +169,11 @@ fn the_front_page_lists_each_page_once() {
 fn the_figures_in_the_readme_are_measured() {
     let (readme, benchmarks) = (read(README), read(BENCHMARKS));
     let nix_image = "push releases of 120 MB in 100 layers";
-    // Each figure with its table, and a part of the names of its rows.
+    let release = "a whole release: assemble, 2 platforms × 2 votes, 3 tags, verify";
+    // Each figure with its table, and a part of the name of its row. Other tools compete with the same work, if they have it.
     for (what, table, work) in [
-        (
-            "a whole release: assemble, 4 votes, 3 tags, verify",
-            "a whole release: assemble, 2 platforms × 2 votes, 3 tags, verify",
-            "",
-        ),
+        ("a whole release: assemble, 4 votes, 3 tags, verify", release, ""),
+        ("that release, with the policy fetched from git", release, ", fetching the policy |"),
         ("push a Nix-built image, 120 MB in 100 layers", nix_image, ", first push |"),
         (
             "push its next release, with the [layer cache](docs/reference/images.md#the-layer-cache)",
@@ -190,15 +188,21 @@ fn the_figures_in_the_readme_are_measured() {
         let (_, table) =
             benchmarks.split_once(&format!("\n| {table} |")).unwrap_or_else(|| panic!("{table}"));
         let rows = table.lines().skip(2).take_while(|line| line.starts_with("| "));
-        let times = rows.filter(|row| row.contains(work)).map(|row| {
-            let cells: Vec<&str> = row.trim_start_matches("| ").split(" | ").collect();
-            (cells[2].split(' ').next().unwrap().parse::<u32>().unwrap(), cells[0].split(',').next().unwrap())
-        });
-        let (ours, others): (Vec<_>, Vec<_>) = times.partition(|(_, client)| client.starts_with("quorate"));
-        let (fastest, client) = others.iter().min().unwrap();
-        let row = format!("| {what} | {} ms | {client}, {fastest} ms", ours[0].0);
+        let (ours, others): (Vec<_>, Vec<_>) = rows.partition(|row| row.starts_with("| quorate"));
+        let has_same_work = others.iter().any(|row| row.contains(work));
+        let others = others.into_iter().filter(|row| !has_same_work || row.contains(work));
+
+        let (time, _) = read_time_and_client(ours.iter().find(|row| row.contains(work)).unwrap());
+        let (fastest, client) = others.map(read_time_and_client).min().unwrap();
+        let row = format!("| {what} | {time} ms | {client}, {fastest} ms");
         assert!(readme.contains(&row), "the README lacks: {row}");
     }
+}
+
+/// The milliseconds with latency, and the tool, of a row of the measured tables.
+fn read_time_and_client(row: &str) -> (u32, &str) {
+    let cells: Vec<&str> = row.trim_start_matches("| ").split(" | ").collect();
+    (cells[2].split(' ').next().unwrap().parse().unwrap(), cells[0].split(',').next().unwrap())
 }
 
 /// The names of all fields below a part of a schema.
