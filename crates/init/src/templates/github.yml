@@ -22,7 +22,7 @@ concurrency: ${{ github.event_name == 'schedule' && github.workflow_ref || forma
 jobs:
   images:
     if: __is_build__
-    # quorate.toml names this commit. Before you update it, add the new one to `identities`, also in the second builder's copy. #if has_pinned_signer
+    # quorate.toml names this commit. Before you update it, add the new one to `identities`, and roll out the policy. #if has_pinned_signer
     uses: __images_workflow__
     permissions: { contents: read, packages: write, id-token: write }
     with:
