@@ -7,8 +7,8 @@ use quorate_clients::sigstore::program::SigningProgram;
 use quorate_clients::sigstore::signer::{KeyPair, KeySource};
 use quorate_report::key::KeyReport;
 use quorate_report::printed_command::PrintedCommand;
-use quorate_system::ci::git;
 use quorate_system::files;
+use quorate_system::git;
 use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_system::ci::git;
+use quorate_system::git;
 use quorate_system::policy_source::{
     CheckoutFolders, CommitFiles, list_default_branch_commits, read_committed_policy,
 };

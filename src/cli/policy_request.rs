@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_clients::registry::Registry;
 use quorate_system::ci::origin::{find_ci_system, find_git_tag_of_job};
 use quorate_system::files::{self, PolicyWithFiles};
-use quorate_system::policy_source::{FetchFailure, PolicySource, find_git_tag_of_policy, has_origin};
+use quorate_system::policy_source::{PolicySource, find_git_tag_of_policy, has_origin};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::text::to_printable_line;
@@ -19,7 +19,7 @@ use super::session::CommandSession;
 use super::typed_command::append_command;
 use super::unnamed_policy::{to_missing_policy_error, to_unpushed_policy_error};
 
-const WITHOUT_FETCH_HINT: &str = "the current policy is read from the remote, with git's login. To work without the remote, \
+const WITHOUT_FETCH_HINT: &str = "the current policy is read from the remote. To work without the remote, \
     name a commit with only `--policy-ref`, or a file with only `--policy`";
 
 /// The commands whose policy has rules of its own.
@@ -240,7 +240,7 @@ async fn refuse_doubts(selected: &SelectedSource, paths: &[PathBuf]) -> Result<(
 }
 
 fn advise_past_failed_fetch(error: Error) -> Error {
-    if error.find_cause::<FetchFailure>().is_some() {
+    if error.find_cause::<quorate_system::git::GitFailure>().is_some() {
         error.add_hint(WITHOUT_FETCH_HINT.to_owned())
     } else {
         error

@@ -4,6 +4,8 @@
 pub(crate) const CHECK_SECONDS: u64 = 60;
 /// A command, or a step of `promote` or `rebuild`, that may transfer layers.
 pub(crate) const TRANSFER_SECONDS: u64 = 600;
+/// A fetch of `rebuild`. The first one has the whole history of the source.
+pub(crate) const SOURCE_FETCH_SECONDS: u64 = 1_800;
 /// The check of all images of a cluster, or of a repository.
 pub(crate) const AUDIT_SECONDS: u64 = 600;
 /// Work on release logs. Witnesses can be slow.
@@ -29,7 +31,9 @@ pub(super) fn describe_default(command: &str) -> Option<String> {
         "assemble" => format!("{check}, or {transfer} if layers are transferred"),
         "promote" => format!("{check} for each step, {transfer} for a copy"),
         "publish" => format!("{check} for each step, {transfer} for a copy or the check"),
-        "rebuild" => format!("{transfer} for each vote"),
+        "rebuild" => {
+            format!("{transfer} for each vote, {} for each fetch", format_timeout(SOURCE_FETCH_SECONDS))
+        }
         "audit" | "status" => format_timeout(AUDIT_SECONDS),
         "anchor" => format_timeout(RELEASE_LOG_SECONDS),
         "monitor" => format_timeout(MONITOR_SECONDS),

@@ -3,15 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_system::ci::git::object_format_variable;
+use quorate_system::git::{GitRemote, GitRun, object_format_variable};
 use quorate_system::process::keep_only_variables;
 use quorate_types::error::Error;
 use tokio::process::Command;
 
-use crate::programs::{command_with_umask, read_nul_separated_output, run_for_text};
+use crate::programs::command_with_umask;
 use crate::removal::force_remove_folder;
 
-const FETCH_TIMEOUT: Duration = Duration::from_mins(30);
 /// Git hosts also serve the commits of pull requests, under other refs.
 pub(crate) const FETCHED_REFS: [&str; 2] = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
 
@@ -32,11 +31,10 @@ pub(crate) fn isolated_git_command_in(folder: &Path) -> Command {
     git
 }
 
-/// Git with the logins and settings of the user, for a bare repository. It never prompts.
+/// Git with the logins and settings of the user, for a bare repository.
 pub(crate) fn git_command_with_user_settings(repository: &Path) -> Command {
     let mut git = command_with_umask("git");
     git.arg("--git-dir").arg(repository).args(["-c", "gc.autoDetach=false"]);
-    git.env("GIT_TERMINAL_PROMPT", "0").env("SSH_ASKPASS_REQUIRE", "force");
     git
 }
 
@@ -50,17 +48,26 @@ pub(crate) fn init_command(object_id: &str) -> Command {
 /// Replaces `folder` with an empty bare repository for objects with IDs like `object_id`.
 pub(crate) async fn reset_bare_repository(folder: &Path, object_id: &str) -> Result<(), Error> {
     force_remove_folder(folder)?;
-    run_for_text(init_command(object_id).arg("--bare").arg(folder)).await.map(drop)
+    read_git_text(init_command(object_id).arg("--bare").arg(folder)).await.map(drop)
 }
 
-/// Runs a command that uses the network, and returns its output.
-pub(crate) async fn read_remote(command: &mut Command) -> Result<String, Error> {
-    let output = tokio::time::timeout(FETCH_TIMEOUT, run_for_text(command)).await;
-    output.map_err(|_| Error::undecided("git took longer than 30 minutes"))?
+/// The way to the source and its submodules, for fetches into `repository`.
+pub(crate) async fn connect_to_remotes(repository: &Path, time_limit: Duration) -> GitRemote {
+    GitRemote::with_settings_of(git_command_with_user_settings(repository), time_limit).await
 }
 
-pub(crate) async fn run_fetch(fetch: &mut Command) -> Result<(), Error> {
-    read_remote(fetch).await.map(drop)
+/// Runs git without a network, and returns its output.
+pub(crate) async fn read_git_text(git: &mut Command) -> Result<String, Error> {
+    Ok(GitRun::new(git).read_text().await?)
+}
+
+/// Like [`read_git_text`], for a command that ends each record with a zero byte.
+pub(crate) async fn read_git_records(
+    git: &mut Command,
+    should_keep: fn(&[u8]) -> bool,
+) -> Result<Vec<String>, Error> {
+    let records = GitRun::new(git).read_records(should_keep).await?;
+    Ok(records.iter().map(|record| String::from_utf8_lossy(record).into_owned()).collect())
 }
 
 /// The keys and values of a file of the commit in git's configuration format. Empty if the commit lacks the file.
@@ -68,12 +75,12 @@ pub(crate) async fn read_committed_git_config(
     folder: &Path,
     file: &str,
 ) -> Result<Vec<(String, String)>, Error> {
-    if run_for_text(isolated_git_command_in(folder).args(["ls-files", "--", file])).await?.is_empty() {
+    if read_git_text(isolated_git_command_in(folder).args(["ls-files", "--", file])).await?.is_empty() {
         return Ok(Vec::new());
     }
 
     let list = ["config", "--no-includes", "--null", "--list", "--blob", &format!("HEAD:{file}")];
-    let entries = read_nul_separated_output(isolated_git_command_in(folder).args(list), |_| true).await?;
+    let entries = read_git_records(isolated_git_command_in(folder).args(list), |_| true).await?;
     let pairs = entries.iter().filter_map(|entry| entry.split_once('\n'));
     Ok(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
 }

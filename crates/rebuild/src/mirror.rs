@@ -3,24 +3,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use quorate_system::ci::git::find_origin_url_in;
+use quorate_system::git::{GitFailure, GitRemote, GitRun, find_origin_url_in};
 use quorate_system::messages::Messages;
 use quorate_system::policy_source::PolicySource;
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::CommitHash;
+use ring::digest::{Context, SHA256};
 use tokio::sync::OnceCell;
 
 use crate::checkout::{CheckoutCompletion, CheckoutParts, MissingSubmodules, WorkingTree};
 use crate::git::{
-    FETCHED_REFS, git_command_with_user_settings, init_command, isolated_git_command,
-    isolated_git_command_in, read_remote, reset_bare_repository, run_fetch,
+    FETCHED_REFS, connect_to_remotes, git_command_with_user_settings, init_command, isolated_git_command,
+    isolated_git_command_in, read_git_text, reset_bare_repository,
 };
 use crate::mirror_settings::reset_mirror_settings;
 use crate::output::BuildFolder;
-use crate::programs::{command_with_umask, hash_output, run_for_messages, run_for_text};
+use crate::programs::command_with_umask;
 use crate::requirements::require_program;
 
 /// The name and time of a ref, and the ID and time of its commit. `*` follows an annotated tag.
@@ -61,6 +63,7 @@ impl GitRef {
 /// A repository from which checkouts are made.
 pub struct GitMirror {
     folder: PathBuf,
+    remote: GitRemote,
     /// The address that was fetched.
     origin: Result<GitAddress, GitAddressError>,
     /// The host in the source's name, if `origin` is a copy on another host.
@@ -76,16 +79,24 @@ pub struct GitMirror {
 
 impl GitMirror {
     /// Fetches a repository into the locked state folder. Git uses the logins and settings of the user.
-    pub async fn fetch(state: &Path, url: &str, source_uri: Option<&str>) -> Result<Self, Error> {
+    /// `time_limit` applies to each request, also for submodules.
+    pub async fn fetch(
+        state: &Path,
+        url: &str,
+        source_uri: Option<&str>,
+        time_limit: Duration,
+    ) -> Result<Self, Error> {
         require_program("git", "git")?;
 
         let folder = state.join("git").join(Digest::of(url.as_bytes()).to_hex());
         reset_mirror_settings(&folder)?;
         remove_lock_files(&folder);
-        let previous_refs = open_mirror(&folder, url).await?;
+        let remote = connect_to_remotes(&folder, time_limit).await;
+        let previous_refs = open_mirror(&remote, &folder, url).await?;
 
         let fetch = ["fetch", "--quiet", "--prune", "--no-tags", "--", url];
-        run_fetch(git_command_with_user_settings(&folder).args(fetch).args(FETCHED_REFS))
+        remote
+            .fetch(git_command_with_user_settings(&folder).args(fetch).args(FETCHED_REFS))
             .await
             .map_err(unfetched_source_error)?;
 
@@ -99,6 +110,7 @@ impl GitMirror {
         let named_host = source_uri.and_then(|uri| uri.trim_start_matches("git+").parse().ok());
         Ok(Self {
             folder,
+            remote,
             origin: parse_source(url),
             named_host,
             own_copy: None,
@@ -111,7 +123,8 @@ impl GitMirror {
     /// Asks the source at `url` for its default branch, once for each fetch.
     pub async fn find_default_branch(&self, url: &str) -> Result<&GitRef, Error> {
         let list = ["ls-remote", "--symref", "--", url, "HEAD"];
-        let ask = || async { read_remote(git_command_with_user_settings(&self.folder).args(list)).await };
+        let ask =
+            || async { self.remote.list_refs(git_command_with_user_settings(&self.folder).args(list)).await };
         let listed = self.listed_head.get_or_try_init(ask).await.map_err(unfetched_source_error)?;
 
         // The answer also has refs whose names only end in `HEAD`.
@@ -130,11 +143,11 @@ impl GitMirror {
     }
 
     /// The repository of a working tree, and its `HEAD`: as its newest tag, or else as `HEAD`.
-    pub async fn of_checkout(checkout: &Path) -> Result<(Self, GitRef), Error> {
+    pub async fn of_checkout(checkout: &Path, time_limit: Duration) -> Result<(Self, GitRef), Error> {
         require_program("git", "git")?;
 
         let read = async |arguments: &[&str]| {
-            let line = run_for_text(command_with_umask("git").current_dir(checkout).args(arguments)).await?;
+            let line = read_git_text(command_with_umask("git").current_dir(checkout).args(arguments)).await?;
             Ok::<_, Error>(line.trim_end_matches('\n').to_owned())
         };
         let no_commit = |error| {
@@ -161,6 +174,7 @@ impl GitMirror {
         let own_copy = Some(top_folder.into());
         Ok((
             Self {
+                remote: connect_to_remotes(&folder, time_limit).await,
                 folder,
                 origin,
                 named_host: None,
@@ -180,13 +194,13 @@ impl GitMirror {
         commit: &CommitHash,
         folder: &Path,
     ) -> Result<(), Error> {
-        run_for_text(init_command(commit.as_str()).arg(folder)).await?;
+        read_git_text(init_command(commit.as_str()).arg(folder)).await?;
 
         let mut fetch = isolated_git_command_in(folder);
         fetch.args(["fetch", "--quiet", "--depth=1", "--no-tags", "--update-head-ok"]);
         fetch.args(self.own_copy.is_some().then_some(ACCEPT_ANY_OWNER));
         let refspec = if git_ref == "HEAD" { git_ref.to_owned() } else { format!("+{git_ref}:{git_ref}") };
-        run_for_text(fetch.arg("--").arg(&self.folder).arg(refspec)).await.map_err(|error| {
+        read_git_text(fetch.arg("--").arg(&self.folder).arg(refspec)).await.map_err(|error| {
             if self.own_copy.is_none() {
                 return error;
             }
@@ -196,7 +210,7 @@ impl GitMirror {
         })?;
 
         let checkout = ["checkout", "--quiet", "--force", "--detach", commit.as_str()];
-        run_for_text(isolated_git_command_in(folder).args(checkout)).await.map(drop)
+        read_git_text(isolated_git_command_in(folder).args(checkout)).await.map(drop)
     }
 
     /// Gives a checkout the remote `origin`, against which Nix resolves the relative addresses of submodules. A flake can read
@@ -204,7 +218,7 @@ impl GitMirror {
     pub(crate) async fn add_origin(&self, checkout: &Path) -> Result<(), Error> {
         let Ok(origin) = &self.origin else { return Ok(()) };
         let set = ["config", "--", "remote.origin.url", &origin.to_url_without_secret()];
-        run_for_text(isolated_git_command_in(checkout).args(set)).await.map(drop)
+        read_git_text(isolated_git_command_in(checkout).args(set)).await.map(drop)
     }
 
     /// Adds the submodules and LFS files to the checkout of a build. They come from the source's host or `other_hosts`.
@@ -227,7 +241,7 @@ impl GitMirror {
         };
 
         let staging = folder.scratch_folder().join("fetched.git");
-        let completion = CheckoutCompletion { hosts, staging, parts, messages };
+        let completion = CheckoutCompletion { remote: &self.remote, hosts, staging, parts, messages };
         completion.complete(project).await
     }
 
@@ -239,7 +253,16 @@ impl GitMirror {
     /// The digest of `flake.lock` in a folder, if the commit has this file.
     pub async fn flake_lock_digest(&self, commit: &CommitHash, folder: &str) -> Option<Digest> {
         let file = format!("{commit}:{}", Path::new(folder).join("flake.lock").display());
-        hash_output(self.git_command().args(["cat-file", "blob", &file])).await.ok()
+        let mut hash = Context::new(&SHA256);
+        let add_to_hash = |chunk: &[u8]| {
+            hash.update(chunk);
+            Ok(())
+        };
+        GitRun::new(self.git_command().args(["cat-file", "blob", &file]))
+            .stream_output(add_to_hash)
+            .await
+            .ok()?;
+        Some(Digest::from_hasher(hash))
     }
 }
 
@@ -255,8 +278,13 @@ fn git_command_for(repository: &Path) -> tokio::process::Command {
 }
 
 /// Returns the refs of the last fetch. If there are none, creates the mirror in the object format of the source.
-async fn open_mirror(folder: &Path, url: &str) -> Result<BTreeSet<GitRef>, Error> {
-    if !run_for_messages(git_command_for(folder).args(["rev-parse", "--git-dir"])).await?.has_succeeded {
+async fn open_mirror(remote: &GitRemote, folder: &Path, url: &str) -> Result<BTreeSet<GitRef>, Error> {
+    if !GitRun::new(git_command_for(folder).args(["rev-parse", "--git-dir"]))
+        .read_messages()
+        .await?
+        .status
+        .success()
+    {
         // The user's settings for the next request may depend on the repository, as with `includeIf`.
         reset_bare_repository(folder, "").await?;
     }
@@ -264,7 +292,7 @@ async fn open_mirror(folder: &Path, url: &str) -> Result<BTreeSet<GitRef>, Error
     let refs = list_refs(folder).await?;
     if refs.is_empty() {
         let list = ["ls-remote", "--refs", "--", url, "refs/heads/*", "refs/tags/*"];
-        let listed = read_remote(git_command_with_user_settings(folder).args(list)).await;
+        let listed = remote.list_refs(git_command_with_user_settings(folder).args(list)).await;
         let listed = listed.map_err(unfetched_source_error)?;
         reset_bare_repository(folder, listed.split('\t').next().unwrap_or_default()).await?;
     }
@@ -272,14 +300,13 @@ async fn open_mirror(folder: &Path, url: &str) -> Result<BTreeSet<GitRef>, Error
 }
 
 /// The error leaves out the URL, which may contain a login.
-fn unfetched_source_error(error: Error) -> Error {
-    Error::undecided("cannot fetch the source")
-        .caused_by(error)
-        .hint("check that `git clone` works for this user; `--source URL` names another address")
+fn unfetched_source_error(failure: GitFailure) -> Error {
+    let advice = "check that `git clone` works for this user; `--source URL` names another address";
+    Error::undecided("cannot fetch the source").hint(failure.advise().unwrap_or(advice)).caused_by(failure)
 }
 
 async fn list_refs(folder: &Path) -> Result<BTreeSet<GitRef>, Error> {
-    let lines = run_for_text(git_command_for(folder).args(["for-each-ref", REF_FORMAT])).await?;
+    let lines = read_git_text(git_command_for(folder).args(["for-each-ref", REF_FORMAT])).await?;
 
     let mut refs = BTreeSet::new();
     let mut without_commit = Vec::new();
@@ -303,9 +330,10 @@ async fn follow_nested_tags(folder: &Path, lines: &[&str]) -> Result<Vec<GitRef>
         text.lines().filter_map(|line| line.split_once(' ')).map(|(value, key)| (key, value)).collect()
     }
 
-    let objects = run_for_text(git_command_for(folder).args(["show-ref", "--tags", "--dereference"])).await?;
+    let objects =
+        read_git_text(git_command_for(folder).args(["show-ref", "--tags", "--dereference"])).await?;
     let times =
-        run_for_text(git_command_for(folder).args(["rev-list", "--no-walk", "--timestamp", "--tags"]))
+        read_git_text(git_command_for(folder).args(["rev-list", "--no-walk", "--timestamp", "--tags"]))
             .await?;
     let objects = index_by_second_word(&objects);
     let times = index_by_second_word(&times);

@@ -2,21 +2,19 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 
 use quorate_system::open_files::inherited_limit;
 use quorate_system::process::{ProgramError, ProgramRun, UMASK_SCRIPT, append_up_to, new_command};
 use quorate_system::program_messages::describe_messages;
 use quorate_types::error::Error;
-use quorate_types::oci::Digest;
-use ring::digest::{Context, SHA256};
 use tokio::process::Command;
 
 use crate::build_log::remove_colors;
 
 /// The exit code of a shell that does not find the program.
 const EXIT_CODE_NOT_FOUND: i32 = 127;
-/// A program fails if it prints more text. This is enough for 200,000 git refs.
+/// A program fails if it prints more text.
 const MAX_TEXT_BYTES: usize = 24 << 20;
 
 /// Variables that a program needs to reach the network.
@@ -57,46 +55,11 @@ pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
 /// Runs a program, and returns its output.
 pub(crate) async fn run_for_text(command: &mut Command) -> Result<String, Error> {
     let mut output = Vec::new();
-    stream_output(command, |chunk| append_up_to(MAX_TEXT_BYTES, &mut output, chunk)).await?;
+    let end = run_to_end(command, |chunk| append_up_to(MAX_TEXT_BYTES, &mut output, chunk)).await?;
+    if !end.has_succeeded {
+        return Err(program_error(command).caused_by(end.to_cause()));
+    }
     Ok(String::from_utf8_lossy(&output).into_owned())
-}
-
-/// Runs a program that ends each record with a zero byte, and returns the records that `keep_record` accepts.
-pub(crate) async fn read_nul_separated_output(
-    command: &mut Command,
-    keep_record: impl Fn(&str) -> bool,
-) -> Result<Vec<String>, Error> {
-    let mut records = Vec::new();
-    let mut record = Vec::new();
-    let mut room = MAX_TEXT_BYTES;
-
-    stream_output(command, |chunk| {
-        for part in chunk.split_inclusive(|byte| *byte == 0) {
-            append_up_to(room, &mut record, part)?;
-            if record.pop_if(|byte| *byte == 0).is_some() {
-                let text = String::from_utf8_lossy(&record).into_owned();
-                if keep_record(&text) {
-                    room -= record.len() + 1;
-                    records.push(text);
-                }
-                record.clear();
-            }
-        }
-        Ok(())
-    })
-    .await?;
-    Ok(records)
-}
-
-/// Runs a program, and returns the digest of its output, which may have any size.
-pub(crate) async fn hash_output(command: &mut Command) -> Result<Digest, Error> {
-    let mut hash = Context::new(&SHA256);
-    stream_output(command, |chunk| {
-        hash.update(chunk);
-        Ok(())
-    })
-    .await?;
-    Ok(Digest::from_hasher(hash))
 }
 
 /// How a program has ended.
@@ -104,6 +67,15 @@ pub(crate) struct ProgramEnd {
     pub(crate) has_succeeded: bool,
     /// The beginning of its stderr.
     pub(crate) messages: String,
+}
+
+impl From<Output> for ProgramEnd {
+    fn from(output: Output) -> Self {
+        Self {
+            has_succeeded: output.status.success(),
+            messages: String::from_utf8_lossy(&output.stderr).into_owned(),
+        }
+    }
 }
 
 impl ProgramEnd {
@@ -126,15 +98,6 @@ pub(crate) async fn run_for_messages(command: &mut Command) -> Result<ProgramEnd
     run_to_end(command, |_| Ok(())).await
 }
 
-/// Runs a program that must succeed, and passes its output to `consume`.
-async fn stream_output(
-    command: &mut Command,
-    consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
-) -> Result<(), Error> {
-    let end = run_to_end(command, consume).await?;
-    if end.has_succeeded { Ok(()) } else { Err(program_error(command).caused_by(end.to_cause())) }
-}
-
 async fn run_to_end(
     command: &mut Command,
     consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
@@ -149,10 +112,7 @@ async fn run_to_end(
             program_name(command)
         )));
     }
-    Ok(ProgramEnd {
-        has_succeeded: output.status.success(),
-        messages: String::from_utf8_lossy(&output.stderr).into_owned(),
-    })
+    Ok(output.into())
 }
 
 fn program_error(command: &Command) -> Error {
@@ -181,11 +141,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn large_output_is_hashed_or_dropped_but_never_kept() {
+    async fn large_output_is_refused_or_dropped_but_never_kept() {
         let refused = run_for_text(&mut print_zeros("")).await.unwrap_err().to_string_with_causes();
         assert!(refused.contains("printed more than"), "{refused}");
         assert_eq!(run_for_text(&mut print_zeros(">&2; echo done")).await.unwrap(), "done\n");
-        let zeros = Digest::of(&vec![0; MAX_TEXT_BYTES + 1]);
-        assert_eq!(hash_output(&mut print_zeros("")).await.unwrap(), zeros);
     }
 }

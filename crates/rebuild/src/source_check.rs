@@ -4,9 +4,9 @@ use quorate_types::error::Error;
 use quorate_verify::branch_pattern::{BranchPattern, StarReach};
 use quorate_verify::policy::Glob;
 
+use crate::git::read_git_text;
 use crate::job::RebuildJob;
 use crate::mirror::{GitMirror, GitRef};
-use crate::programs::run_for_text;
 use crate::signer_keys::SignerKeys;
 use crate::source_signature::{SourceSignature, check_signature};
 
@@ -114,7 +114,7 @@ async fn find_branch(
 ) -> Result<Result<String, String>, Error> {
     let commit = git_ref.commit.as_str();
     let list = ["for-each-ref", "--format=%(refname:lstrip=2)", "--contains", commit, "refs/heads"];
-    let branches = run_for_text(source.mirror.git_command().args(list)).await?;
+    let branches = read_git_text(source.mirror.git_command().args(list)).await?;
     let find =
         |reach| branches.lines().find(|name| patterns.iter().any(|pattern| pattern.matches(name, reach)));
     if let Some(branch) = find(StarReach::of_source(source.uri)) {

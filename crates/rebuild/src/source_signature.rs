@@ -3,10 +3,12 @@
 //! git exits with 1 for a wrong signature, and also if gpg or ssh-keygen is broken. So a source only counts as unsigned if
 //! the messages of these programs state that. Any other failure is an error.
 
+use quorate_system::git::GitRun;
 use quorate_types::error::Error;
 
+use crate::git::read_git_text;
 use crate::mirror::{GitMirror, GitRef};
-use crate::programs::{ProgramEnd, run_for_messages, run_for_text};
+use crate::programs::ProgramEnd;
 use crate::signer_keys::SignerKeys;
 
 /// The result of a check that could be made.
@@ -48,7 +50,7 @@ pub(crate) async fn check_signature(
     };
     let invalid = |problem: &str| Ok(SourceSignature::Invalid(format!("the {noun} {problem}")));
 
-    let content = run_for_text(mirror.git_command().args(["cat-file", "-p", object])).await?;
+    let content = read_git_text(mirror.git_command().args(["cat-file", "-p", object])).await?;
     let format = if let Some(name) = tag_name {
         let Some(signed_name) = read_tag_name(&content, git_ref) else {
             return invalid("is not a signed tag of the commit");
@@ -82,7 +84,7 @@ pub(crate) async fn check_signature(
 
     let mut verify = mirror.git_command();
     signers.configure_git(&mut verify);
-    let end = run_for_messages(verify.args([command, "--raw", object])).await?;
+    let end = ProgramEnd::from(GitRun::new(verify.args([command, "--raw", object])).read_messages().await?);
     let signature = if is_ssh { read_ssh_messages(&end, signers)? } else { read_gpg_messages(&end) };
     match signature {
         Some(SourceSignature::Invalid(problem)) => invalid(&problem),

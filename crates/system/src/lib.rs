@@ -8,7 +8,8 @@
 pub mod ci;
 pub mod clock;
 pub mod files;
-pub mod git_remote;
+pub mod foreground;
+pub mod git;
 pub mod interrupt;
 pub mod messages;
 pub mod open_files;

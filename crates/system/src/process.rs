@@ -4,14 +4,17 @@
 
 use std::ffi::OsStr;
 use std::io;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{ExitStatus, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use quorate_types::text::to_printable_line;
-use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
+use rustix::process::{Pid, Signal, kill_current_process_group, kill_process_group, test_kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command};
+
+use crate::foreground::{LentTerminal, UserTerminal};
 
 /// The first descriptor after stdin, stdout and stderr.
 const FIRST_OTHER_DESCRIPTOR: i32 = 3;
@@ -64,17 +67,29 @@ pub struct ProgramRun<'a> {
     time_limit: Option<Duration>,
     has_own_group: bool,
     clean_up_limit: Option<Duration>,
+    terminal: Option<UserTerminal>,
 }
 
 impl<'a> ProgramRun<'a> {
     /// A run that is killed after `time_limit`.
     pub fn new(command: &'a mut Command, time_limit: Duration) -> Self {
-        Self { time_limit: Some(time_limit), ..Self::until_dropped(command) }
+        Self::until_dropped(command).with_time_limit(time_limit)
     }
 
     /// A run that is part of a larger step, whose time limit drops it.
     pub fn until_dropped(command: &'a mut Command) -> Self {
-        Self { command, input: &[], time_limit: None, has_own_group: false, clean_up_limit: None }
+        Self {
+            command,
+            input: &[],
+            time_limit: None,
+            has_own_group: false,
+            clean_up_limit: None,
+            terminal: None,
+        }
+    }
+
+    pub(crate) fn with_time_limit(self, time_limit: Duration) -> Self {
+        Self { time_limit: Some(time_limit), ..self }
     }
 
     /// Writes `input` to stdin, and closes it. The program need not read it.
@@ -93,6 +108,11 @@ impl<'a> ProgramRun<'a> {
     /// at most `limit`. A script can then remove what is outside of its group, such as a container.
     pub fn with_time_to_clean_up(self, limit: Duration) -> Self {
         Self { clean_up_limit: Some(limit), ..self.in_own_group() }
+    }
+
+    /// Like [`Self::in_own_group`], but the group has the terminal during the run.
+    pub(crate) fn with_terminal(self, terminal: UserTerminal) -> Self {
+        Self { terminal: Some(terminal), ..self.in_own_group() }
     }
 
     /// Runs the program, and returns its stdout. If stderr is a pipe, the result has its beginning.
@@ -123,9 +143,17 @@ impl<'a> ProgramRun<'a> {
         let child = start_program(self.command).map_err(ProgramError::NotStarted)?;
         let group =
             child.id().filter(|_| self.has_own_group).and_then(|id| Pid::from_raw(id.try_into().ok()?));
-        let mut program = RunningProgram { child, group, clean_up_limit: self.clean_up_limit };
+        let mut program =
+            RunningProgram { child, group, clean_up_limit: self.clean_up_limit, terminal: None };
+        if let Some((terminal, group)) = self.terminal.zip(group) {
+            program.terminal = Some(terminal.lend_to(group).map_err(ProgramError::NotStarted)?);
+        }
 
-        let work = serve_pipes_until_exit(&mut program.child, self.input, consume);
+        let work = async {
+            let output = serve_pipes_until_exit(&mut program.child, self.input, consume).await?;
+            program.return_terminal(output.status).await;
+            Ok(output)
+        };
         match self.time_limit {
             Some(limit) => {
                 tokio::time::timeout(limit, work).await.map_err(|_| ProgramError::Timeout(limit))?
@@ -229,9 +257,27 @@ struct RunningProgram {
     child: Child,
     group: Option<Pid>,
     clean_up_limit: Option<Duration>,
+    terminal: Option<LentTerminal>,
 }
 
 impl RunningProgram {
+    /// Takes the terminal back from a program that has ended.
+    async fn return_terminal(&mut self, status: ExitStatus) {
+        if self.terminal.take().is_none() {
+            return;
+        }
+
+        if status.success() {
+            // The user's `git credential-cache` has left its daemon in the group, so that it need not ask again.
+            self.group = None;
+        } else if status.signal() == Some(Signal::INT.as_raw())
+            && kill_current_process_group(Signal::INT).is_ok()
+        {
+            // Ctrl-C has only reached that group. The interrupt now ends this run too.
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// Asks the group to end, and waits for that.
     fn terminate_group(&mut self, group: Pid, limit: Duration) {
         const CHECK_INTERVAL: Duration = Duration::from_millis(20);

@@ -1,4 +1,4 @@
-//! Ends the process at SIGINT, SIGTERM, or a time limit.
+//! Ends the process at SIGINT, SIGTERM, SIGHUP, or a time limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,18 +82,37 @@ impl Interrupt {
     }
 }
 
-struct TerminationSignals([Signal; 2]);
+struct TerminationSignals {
+    interrupt: Signal,
+    terminate: Signal,
+    hangup: Option<Signal>,
+}
 
 impl TerminationSignals {
     fn new() -> io::Result<Self> {
-        Ok(Self([signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?]))
+        Ok(Self {
+            interrupt: signal(SignalKind::interrupt())?,
+            terminate: signal(SignalKind::terminate())?,
+            hangup: is_ended_by_hangup().then(|| signal(SignalKind::hangup())).transpose()?,
+        })
     }
 
     async fn next(&mut self) {
-        let Self([interrupt, terminate]) = self;
+        let hangup = async { self.hangup.as_mut()?.recv().await };
         tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+            // A terminal that closes sends it twice, and a second signal would cut the clean-up short.
+            Some(()) = hangup => self.hangup = None,
         }
     }
+}
+
+/// Whether SIGHUP is known to end this process. `nohup` makes it ignore that signal, and a handler would undo that. Only Linux
+/// tells this without `unsafe`.
+fn is_ended_by_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    // SIGHUP has the lowest bit.
+    ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 0)
 }

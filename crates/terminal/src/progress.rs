@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use quorate_system::foreground::is_terminal_lent;
 use quorate_system::progress::{BYTES_COMPARED, BYTES_RECEIVED, BYTES_SENT, find_current_step};
 use quorate_system::sync::lock;
 
@@ -20,7 +21,9 @@ pub(crate) async fn show_progress() {
     let begin = Instant::now();
     tokio::time::sleep(SHOW_AFTER).await;
     loop {
-        draw_progress(begin.elapsed());
+        if !is_terminal_lent() {
+            draw_progress(begin.elapsed());
+        }
         tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }

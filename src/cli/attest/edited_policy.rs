@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
 use quorate_report::style::quote_for_shell;
-use quorate_system::ci::git;
 use quorate_system::ci::origin::ChangedFiles;
 use quorate_system::files;
+use quorate_system::git;
 use quorate_types::error::Error;
 
 use super::AttestArgs;

@@ -8,7 +8,7 @@ use quorate_init::{BUILD_SCRIPT, Forge, GeneratedFile, POLICY_PATH};
 use quorate_report::init::{
     InitReport, InitRun, render_file_previews, render_policy_advice, render_script_advice,
 };
-use quorate_system::ci::git;
+use quorate_system::git;
 use quorate_types::error::Error;
 
 use super::InitArgs;

@@ -27,7 +27,8 @@ impl RebuildArgs {
     ) -> Result<CommandOutput, Error> {
         let checkout = std::env::current_dir()
             .map_err(|error| Error::invalid_request("cannot read the current folder").caused_by(error))?;
-        let (mirror, head) = GitMirror::of_checkout(&checkout).await?;
+        let (mirror, head) =
+            GitMirror::of_checkout(&checkout, session.timeout_or(timeouts::SOURCE_FETCH_SECONDS)).await?;
         if !self.machine.has_fixed_recipe() && read_committed_file(BUILD_SCRIPT).await?.is_none() {
             return Err(Error::invalid_request(format!("the commit has no script `{BUILD_SCRIPT}`")).hint(
                 "commit the script that `quorate init` writes, or add `--build COMMAND`, or `--package NAME` for a flake",

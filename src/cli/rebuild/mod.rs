@@ -288,7 +288,7 @@ impl RebuildArgs {
         let known_manifests = memory.known_manifests.as_ref();
         let registry = &known_manifests.map(|known| registry.with_manifest_store(known)).unwrap_or(registry);
 
-        let mut mirrors = FetchedMirrors::default();
+        let mut mirrors = FetchedMirrors::new(session.timeout_or(timeouts::SOURCE_FETCH_SECONDS));
         let (policy, prepared) = if let Some(policy) = file {
             (policy, None)
         } else {

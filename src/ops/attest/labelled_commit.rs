@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate_image::release::{MIN_HASH_DIGITS, is_revision_of_commit};
-use quorate_system::ci::git;
+use quorate_system::git;
 use quorate_types::oci::{ImageConfig, Manifest, annotation};
 use quorate_verify::attestation::BuildPredicate;
 use quorate_verify::attestation::source::is_same_source;

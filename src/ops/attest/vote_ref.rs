@@ -1,7 +1,7 @@
 //! The git ref that a vote names: from `--ref`, the CI job or the checkout.
 
 use quorate_report::style::quote_for_shell;
-use quorate_system::ci::git;
+use quorate_system::git;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;

@@ -6,7 +6,7 @@ use quorate_init::{
     BuildChoice, BuildMethod, ExistingCiJobs, FlakeImage, Forge, ForgeRepository, ForgeRepositoryError,
     GitTagFormat, ReleaseBranch, SubmodulesAndLfsFiles,
 };
-use quorate_system::ci::git;
+use quorate_system::git;
 use quorate_types::error::Error;
 
 use super::private_sigstore::PrivateSigstore;

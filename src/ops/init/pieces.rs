@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use quorate_init::{Forge, ForgeRepository, GeneratedFile, WorkflowSource};
-use quorate_system::ci::git;
 use quorate_system::files;
+use quorate_system::git;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use serde::Deserialize;

@@ -9,8 +9,8 @@ use quorate_init::{
 };
 use quorate_rebuild::committed_files::list_tracked_links;
 use quorate_report::init::{DerivedSettingRow, ForgeChanges, InitAdvice, InitCommand, InitReport, InitRun};
-use quorate_system::ci::git;
 use quorate_system::files;
+use quorate_system::git;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_verify::policy::Policy;

@@ -10,9 +10,9 @@ use quorate_clients::registry::{RawManifest, RegistryError, find_retry_after};
 use quorate_report::builder_report::BuilderReports;
 use quorate_report::promote::PromoteReport;
 use quorate_report::verdict::describe_missing_votes;
+use quorate_system::git::GitFailure;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::messages::Messages;
-use quorate_system::policy_source::FetchFailure;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
@@ -100,7 +100,7 @@ impl<'a> PromotionWait<'a> {
             return self.pause(format!("the registry blocks an image: {reply}"), Duration::ZERO).await;
         }
 
-        let reason = match error.find_cause::<FetchFailure>() {
+        let reason = match error.find_cause::<GitFailure>() {
             Some(cause) => format!("{error}: {cause}"),
             None => error.to_string(),
         };

@@ -1,7 +1,7 @@
 //! The git tags of the project. A stranger may own a former address in `sources`, so all addresses must agree.
 
 use futures_util::future::try_join_all;
-use quorate_system::git_remote::fetch_git_tags;
+use quorate_system::git::fetch_git_tags;
 use quorate_types::error::Error;
 use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
@@ -18,10 +18,12 @@ pub(crate) struct GitSource {
 impl PublishRequest<'_> {
     pub(super) async fn fetch_git_tags(&self, rules: &[&ImageRule]) -> Result<ForgeTags, Error> {
         let reads = self.sources.iter().map(async |source| {
-            let listing = fetch_git_tags(&source.url, self.step_timeout).await.map_err(|error| {
+            let listing = fetch_git_tags(&source.url, self.step_timeout).await.map_err(|failure| {
+                let advice =
+                    "check that `git ls-remote` works for this user; `--source URL` names another address";
                 Error::undecided(format!("cannot read the git tags of {}", source.name))
-                    .caused_by(error)
-                    .hint("check that `git ls-remote` works for this user; `--source URL` names another address")
+                    .hint(failure.advise().unwrap_or(advice))
+                    .caused_by(failure)
             })?;
             if listing.is_empty {
                 self.messages.warn(&format!(

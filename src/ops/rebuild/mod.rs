@@ -108,10 +108,17 @@ enum RebuildTask<Job = RebuildJob> {
 type CheckedTask = RebuildTask<(RebuildJob, SourceProof)>;
 
 /// The git repositories that a run has fetched, by their addresses.
-#[derive(Default)]
-pub(crate) struct FetchedMirrors(BTreeMap<String, GitMirror>);
+pub(crate) struct FetchedMirrors {
+    by_url: BTreeMap<String, GitMirror>,
+    time_limit: Duration,
+}
 
 impl FetchedMirrors {
+    /// `time_limit` applies to each fetch.
+    pub(crate) fn new(time_limit: Duration) -> Self {
+        Self { by_url: BTreeMap::new(), time_limit }
+    }
+
     /// Fetches a repository once for each run, and notes its new git tags.
     pub(crate) async fn fetch(
         &mut self,
@@ -119,9 +126,11 @@ impl FetchedMirrors {
         source_uri: Option<&str>,
         folder: &mut StateFolder,
     ) -> Result<&GitMirror, Error> {
-        let mirror = match self.0.entry(url.to_owned()) {
+        let mirror = match self.by_url.entry(url.to_owned()) {
             Entry::Occupied(fetched) => fetched.into_mut(),
-            Entry::Vacant(new) => new.insert(GitMirror::fetch(folder.path(), url, source_uri).await?),
+            Entry::Vacant(new) => {
+                new.insert(GitMirror::fetch(folder.path(), url, source_uri, self.time_limit).await?)
+            }
         };
         let now = clock::now();
         folder.state.new_tags.extend(mirror.new_tags.drain(..).map(|tag| (tag, now)));
@@ -248,7 +257,7 @@ impl RebuildRun<'_> {
 
         let mut unbuilt = Vec::new();
         for (project, task) in tasks {
-            match (task, mirrors.0.get(&project.url)) {
+            match (task, mirrors.by_url.get(&project.url)) {
                 (RebuildTask::Report(row), _) => rows.push(row),
                 (RebuildTask::Run((job, SourceProof { signer, branch })), Some(mirror)) => {
                     let row =

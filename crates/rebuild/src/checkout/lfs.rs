@@ -10,9 +10,8 @@ use tokio::process::Command;
 use super::{CheckoutCompletion, WorkingTree, redacted_fetch_error};
 use crate::git::{
     find_git_setting, git_command_with_user_settings, isolated_git_command_in, read_committed_git_config,
-    run_fetch,
+    read_git_records, read_git_text,
 };
-use crate::programs::{read_nul_separated_output, run_for_text};
 use crate::requirements::require_program;
 use crate::unwritable_path_error;
 
@@ -25,24 +24,23 @@ impl CheckoutCompletion<'_> {
     pub(super) async fn add_lfs_files(&self, tree: &WorkingTree) -> Result<(), Error> {
         let git = || isolated_git_command_in(&tree.folder);
         let tracked =
-            read_nul_separated_output(git().args(["ls-files", "-z", "--", ":(attr:filter=lfs)"]), |_| true)
-                .await?;
+            read_git_records(git().args(["ls-files", "-z", "--", ":(attr:filter=lfs)"]), |_| true).await?;
         let Some(first) = tracked.first() else { return Ok(()) };
 
         let description = format!("the LFS file `{}{first}`", tree.prefix);
         require_program("git-lfs", "git-lfs")
             .map_err(|missing| Error::invalid_request(format!("cannot fetch {description}")).wrap(missing))?;
 
-        let repository = run_for_text(git().args(["rev-parse", "--absolute-git-dir"])).await?;
+        let repository = read_git_text(git().args(["rev-parse", "--absolute-git-dir"])).await?;
         let repository = Path::new(repository.trim_end_matches('\n'));
         self.fetch_lfs_objects(tree, repository, &description).await?;
         copy_linked_files(&repository.join("lfs")).map_err(unwritable_path_error(repository))?;
 
-        run_for_text(git().args(["lfs", "install", "--local"])).await?;
-        run_for_text(git().args(ALL_FILES).args(["lfs", "checkout"])).await?;
+        read_git_text(git().args(["lfs", "install", "--local"])).await?;
+        read_git_text(git().args(ALL_FILES).args(["lfs", "checkout"])).await?;
 
         // A line is `OID * PATH` for a file, and `OID - PATH` for a pointer.
-        let files = run_for_text(git().args(ALL_FILES).args(["lfs", "ls-files"])).await?;
+        let files = read_git_text(git().args(ALL_FILES).args(["lfs", "ls-files"])).await?;
         match files.lines().find_map(|line| line.split_once(' ')?.1.strip_prefix("- ")) {
             Some(path) => Err(Error::undecided(format!("the LFS file `{}{path}` is missing", tree.prefix))
                 .hint("the project must upload it with `git lfs push --all`")),
@@ -71,7 +69,7 @@ impl CheckoutCompletion<'_> {
         if let Some(own) = &tree.own_copy {
             let url = format!("file://{}", own.display());
             let mut fetch = lfs_fetch_command(staging, &tree.commit, &url, None);
-            if run_fetch(&mut fetch).await.is_ok() {
+            if self.remote.fetch(&mut fetch).await.is_ok() {
                 return Ok(());
             }
         }
@@ -83,9 +81,9 @@ impl CheckoutCompletion<'_> {
         let server = if configured_server.is_some() { Some(url.as_str()) } else { None };
 
         let mut fetch = lfs_fetch_command(staging, &tree.commit, &url, server);
-        run_fetch(&mut fetch).await.map_err(|error| {
-            redacted_fetch_error("the LFS files", &address, &error)
-                .hint("check that `git lfs pull` works for this user in a clone of the project")
+        self.remote.fetch(&mut fetch).await.map_err(|failure| {
+            redacted_fetch_error("the LFS files", &address, &failure)
+                .or_hint("check that `git lfs pull` works for this user in a clone of the project")
         })
     }
 }

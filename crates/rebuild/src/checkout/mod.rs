@@ -8,6 +8,7 @@ mod submodules;
 
 use std::path::{Path, PathBuf};
 
+use quorate_system::git::{GitFailure, GitRemote};
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
@@ -55,6 +56,7 @@ pub(crate) struct CheckoutParts {
 
 /// The settings with which one checkout is completed.
 pub(crate) struct CheckoutCompletion<'a> {
+    pub(crate) remote: &'a GitRemote,
     /// The hosts of the source, and those of `--git-host`.
     pub(crate) hosts: Vec<GitHost>,
     /// The folder for one bare repository at a time.
@@ -122,13 +124,14 @@ impl CheckoutCompletion<'_> {
 }
 
 /// The error for a failed fetch. The messages of git can contain the login of the address.
-fn redacted_fetch_error(description: &str, address: &GitAddress, error: &Error) -> Error {
+fn redacted_fetch_error(description: &str, address: &GitAddress, failure: &GitFailure) -> Error {
     let exposed = address.to_url_with_login();
     let login = exposed.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(login, _)| login);
 
-    let mut cause = error.to_string_with_causes();
+    let mut cause = failure.to_string();
     if let Some(login) = login {
         cause = cause.replace(&format!("{login}@"), "");
     }
-    Error::undecided(format!("cannot fetch {description} from `{address}`")).caused_by(cause)
+    let error = Error::undecided(format!("cannot fetch {description} from `{address}`")).caused_by(cause);
+    failure.advise().into_iter().fold(error, Error::add_hint)
 }

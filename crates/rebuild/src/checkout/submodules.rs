@@ -3,15 +3,15 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
+use quorate_system::git::{GitFailure, GitRemote, GitRun};
 use quorate_types::error::Error;
 use quorate_types::git_address::GitAddress;
 
 use super::{CheckoutCompletion, MissingSubmodules, WorkingTree, redacted_fetch_error};
 use crate::git::{
     FETCHED_REFS, find_git_setting, git_command_with_user_settings, isolated_git_command,
-    isolated_git_command_in, read_committed_git_config, run_fetch,
+    isolated_git_command_in, read_committed_git_config, read_git_records, read_git_text,
 };
-use crate::programs::{read_nul_separated_output, run_for_text};
 
 /// How `git ls-files --stage` begins the line of a submodule.
 const SUBMODULE_MODE: &str = "160000 ";
@@ -81,12 +81,12 @@ impl CheckoutCompletion<'_> {
         let Submodule { url, commit, .. } = submodule;
         let staging = self.reset_staging(commit).await?;
         let is_copied = match submodule.find_own_copy(parent) {
-            Some(own) => fetch_commit(staging, own.as_os_str(), commit, true).await.is_ok(),
+            Some(own) => fetch_commit(self.remote, staging, own.as_os_str(), commit, true).await.is_ok(),
             None => false,
         };
         if !is_copied {
             let address = self.resolve_allowed(parent, url, description)?;
-            fetch_from_address(staging, &address, commit, description).await?;
+            fetch_from_address(self.remote, staging, &address, commit, description).await?;
         }
         Ok(submodule)
     }
@@ -131,14 +131,14 @@ impl<'a> Submodule<'a> {
         let key = format!("{}.url", self.section);
         // Git ignores the depth for a plain path.
         let url = format!("file://{}", staging.to_string_lossy().replace('%', "%25"));
-        run_for_text(isolated_git_command_in(parent).args(["config", "--", &key, &url])).await?;
+        read_git_text(isolated_git_command_in(parent).args(["config", "--", &key, &url])).await?;
 
         let mut update = isolated_git_command_in(parent);
         update
             .env("GIT_ALLOW_PROTOCOL", "file")
             .env("GIT_LITERAL_PATHSPECS", "1")
             .env("GIT_TEMPLATE_DIR", "");
-        run_for_text(update.args([
+        read_git_text(update.args([
             "submodule",
             "--quiet",
             "update",
@@ -148,13 +148,14 @@ impl<'a> Submodule<'a> {
             self.path,
         ]))
         .await?;
-        run_for_text(isolated_git_command_in(parent).args(["config", "--", &key, self.url])).await?;
+        read_git_text(isolated_git_command_in(parent).args(["config", "--", &key, self.url])).await?;
 
         // Git skips a submodule that it cannot match with its settings.
         let repository = parent.join(self.path).join(".git");
-        let head =
-            run_for_text(isolated_git_command().arg("--git-dir").arg(repository).args(["rev-parse", "HEAD"]))
-                .await?;
+        let head = read_git_text(
+            isolated_git_command().arg("--git-dir").arg(repository).args(["rev-parse", "HEAD"]),
+        )
+        .await?;
         if head.trim() == self.commit { Ok(()) } else { Err(Error::undecided("it has another commit")) }
     }
 }
@@ -162,19 +163,20 @@ impl<'a> Submodule<'a> {
 /// The lines of `git ls-files --stage` for the submodules of a working tree.
 async fn list_submodule_entries(folder: &Path) -> Result<Vec<String>, Error> {
     let mut list = isolated_git_command_in(folder);
-    let is_submodule = |entry: &str| entry.starts_with(SUBMODULE_MODE);
-    read_nul_separated_output(list.args(["ls-files", "--stage", "-z"]), is_submodule).await
+    let is_submodule = |entry: &[u8]| entry.starts_with(SUBMODULE_MODE.as_bytes());
+    read_git_records(list.args(["ls-files", "--stage", "-z"]), is_submodule).await
 }
 
 async fn fetch_from_address(
+    remote: &GitRemote,
     staging: &Path,
     address: &GitAddress,
     commit: &str,
     description: &str,
 ) -> Result<(), Error> {
     let is_remote = address.host().is_some();
-    fetch_commit(staging, address.to_url_with_login().as_ref(), commit, is_remote).await.map_err(|error| {
-        redacted_fetch_error(description, address, &error).hint(if is_remote {
+    fetch_commit(remote, staging, address.to_url_with_login().as_ref(), commit, is_remote).await.map_err(|failure| {
+        redacted_fetch_error(description, address, &failure).or_hint(if is_remote {
             "check that `git clone` of this address works for this user, and that the commit is pushed"
         } else {
             "git reads a submodule on this machine only after `git config --global protocol.file.allow always`"
@@ -183,7 +185,13 @@ async fn fetch_from_address(
 }
 
 /// Makes `commit` the `HEAD` of a bare repository. Unless `is_checked`, git applies its own rules for the URLs of submodules.
-async fn fetch_commit(staging: &Path, url: &OsStr, commit: &str, is_checked: bool) -> Result<(), Error> {
+async fn fetch_commit(
+    remote: &GitRemote,
+    staging: &Path,
+    url: &OsStr,
+    commit: &str,
+    is_checked: bool,
+) -> Result<(), GitFailure> {
     let fetch = |options: &[&str], refs: &[&str]| {
         let mut git = git_command_with_user_settings(staging);
         git.env("GIT_PROTOCOL_FROM_USER", if is_checked { "1" } else { "0" });
@@ -191,11 +199,15 @@ async fn fetch_commit(staging: &Path, url: &OsStr, commit: &str, is_checked: boo
         git
     };
 
-    if run_fetch(&mut fetch(&["--depth=1"], &[commit])).await.is_err() {
+    match remote.fetch(&mut fetch(&["--depth=1"], &[commit])).await {
         // Some servers only send the commits of refs.
-        run_fetch(&mut fetch(&[], &FETCHED_REFS)).await?;
+        Err(failure) if failure.is_answer() => remote.fetch(&mut fetch(&[], &FETCHED_REFS)).await?,
+        result => result?,
     }
 
     let set_head = ["update-ref", "--no-deref", "HEAD", commit];
-    run_for_text(isolated_git_command().arg("--git-dir").arg(staging).args(set_head)).await.map(drop)
+    GitRun::new(isolated_git_command().arg("--git-dir").arg(staging).args(set_head))
+        .read_text()
+        .await
+        .map(drop)
 }

@@ -15,11 +15,11 @@ use super::machine_store::{CheckedInputs, foreign_path_error};
 use super::store::{NixStore, StoreKind};
 use crate::build_log::read_nix_error;
 use crate::failure_hint::find_nix_hint;
-use crate::git::isolated_git_command_in;
+use crate::git::{isolated_git_command_in, read_git_records, read_git_text};
 use crate::log_writer::{run_logged, run_logged_in_full};
 use crate::machine::{BuildAttempt, BuildOrder};
 use crate::output::BuildFolder;
-use crate::programs::{read_nul_separated_output, run_for_text};
+use crate::programs::run_for_text;
 use crate::unwritable_path_error;
 
 /// A longer line of the log of an evaluation is read in parts.
@@ -247,10 +247,11 @@ async fn point_at_submodules(
         return Ok(Vec::new());
     }
 
-    run_for_text(isolated_git_command_in(checkout).args(["update-ref", "refs/quorate/head", "HEAD"])).await?;
+    read_git_text(isolated_git_command_in(checkout).args(["update-ref", "refs/quorate/head", "HEAD"]))
+        .await?;
 
     let list = ["submodule", "--quiet", "foreach", "--recursive", r#"printf '%s\0' "$name" "$PWD""#];
-    let words = read_nul_separated_output(isolated_git_command_in(checkout).args(list), |_| true).await?;
+    let words = read_git_records(isolated_git_command_in(checkout).args(list), |_| true).await?;
     let mut settings = vec![("protocol.file.allow".to_owned(), "always".to_owned())];
     for [name, folder] in words.as_chunks().0 {
         settings.push((format!("submodule.{name}.url"), folder.clone()));

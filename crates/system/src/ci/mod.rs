@@ -1,7 +1,6 @@
 //! Output for a CI job: step outputs, a summary and annotations. GitHub Actions, Forgejo and Gitea use the
 //! same files and commands.
 
-pub mod git;
 pub mod origin;
 
 use std::fmt::Write as _;

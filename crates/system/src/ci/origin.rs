@@ -9,7 +9,7 @@ use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{CommitHash, remove_url_logins, to_source_uri};
 
-use super::git::{self, GitCheckout};
+use crate::git::{self, GitCheckout};
 use crate::messages::Messages;
 
 /// The parts of a build's origin that the user gave.

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use quorate_types::error::Error;
 
 use super::to_git_error;
-use crate::ci::git;
 use crate::files;
+use crate::git::{self, GitFailure};
 
 pub(super) const UNREADABLE_CHECKOUT: &str =
     "this folder is in a git checkout, but `git` is not installed, or does not recognise the checkout";
@@ -22,10 +22,7 @@ pub struct CheckoutFolders {
 
 impl CheckoutFolders {
     /// `None` outside a checkout, or if `git` is not installed.
-    ///
-    /// # Errors
-    /// The reason as text, when `git` fails.
-    pub async fn find() -> Result<Option<Self>, String> {
+    pub async fn find() -> Result<Option<Self>, GitFailure> {
         let Some(root) = git::find_checkout_root().await? else { return Ok(None) };
         let repository = read_git_path(&["rev-parse", "--git-dir"]).await?;
 
@@ -33,14 +30,14 @@ impl CheckoutFolders {
         let resolve = |path: &Path| {
             here.join(path)
                 .canonicalize()
-                .map_err(|error| format!("cannot read `{}`: {error}", path.display()))
+                .map_err(|error| GitFailure::other(format!("cannot read `{}`: {error}", path.display())))
         };
         let folders =
             Self { root: resolve(&root)?, current: resolve(here)?, repository: resolve(&repository)? };
 
         // A commit can contain a folder that git takes for a repository, with branches of its own.
         if folders.current.starts_with(&folders.repository) {
-            return Err("the current folder is inside the data of a git repository".to_owned());
+            return Err(GitFailure::other("the current folder is inside the data of a git repository"));
         }
         Ok(Some(folders))
     }
@@ -108,7 +105,7 @@ impl CheckoutFolders {
     }
 }
 
-async fn read_git_path(arguments: &[&str]) -> Result<PathBuf, String> {
+async fn read_git_path(arguments: &[&str]) -> Result<PathBuf, GitFailure> {
     let line = git::read_offline(&mut git::new_git_command(arguments)).await?;
     Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).into())
 }

@@ -11,8 +11,7 @@ use quorate_verify::attestation::CommitHash;
 use super::checkout::CheckoutFolders;
 use super::line_ends::convert_line_ends;
 use super::remote_branch::FetchedCommit;
-use crate::ci::git;
-use crate::files::MAX_FILE_BYTES;
+use crate::git::{self, GitFailure, GitFailureKind};
 
 /// The most folders and links on the way to one file. Links can form a circle.
 const MAX_PATH_STEPS: usize = 128;
@@ -126,7 +125,7 @@ impl<'a> CommitFiles<'a> {
         })
     }
 
-    fn to_read_error(self, why: String) -> Error {
+    fn to_read_error(self, why: GitFailure) -> Error {
         Error::undecided(format!("cannot read the files of {}", self.describe())).caused_by(why)
     }
 
@@ -192,8 +191,8 @@ impl<'a> CommitFiles<'a> {
             }
             rest = after;
         }
-        Err(self
-            .to_read_error(format!("`{}` has more than {MAX_PATH_STEPS} folders and links", path.display())))
+        let problem = format!("`{}` has more than {MAX_PATH_STEPS} folders and links", path.display());
+        Err(self.to_read_error(GitFailure::other(problem)))
     }
 
     /// The entry with this path from the top folder.
@@ -214,7 +213,7 @@ impl<'a> CommitFiles<'a> {
 
     async fn read_content(&self, id: &str, path: &Path) -> Result<CommitFile, Error> {
         let content = match self.read_blob(id).await {
-            Err(_) if self.is_too_large(id).await => return Ok(CommitFile::TooLarge),
+            Err(error) if is_too_large(&error) => return Ok(CommitFile::TooLarge),
             content => content?,
         };
 
@@ -234,9 +233,8 @@ impl<'a> CommitFiles<'a> {
         }
         self.read_git_output(&["cat-file", "blob", id], None).await
     }
+}
 
-    async fn is_too_large(&self, id: &str) -> bool {
-        let size = self.read_git_output(&["cat-file", "-s", id], None).await.unwrap_or_default();
-        String::from_utf8_lossy(&size).trim_end().parse::<u64>().is_ok_and(|size| size > MAX_FILE_BYTES)
-    }
+fn is_too_large(error: &Error) -> bool {
+    error.find_cause::<GitFailure>().is_some_and(|failure| failure.kind() == GitFailureKind::TooMuchOutput)
 }

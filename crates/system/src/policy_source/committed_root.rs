@@ -4,12 +4,10 @@
 use std::path::Path;
 
 use quorate_types::error::Error;
-use quorate_verify::attestation::CommitHash;
 
 use super::commit_files::{CommitFile, CommitFiles, PathEnd};
 use super::to_git_error;
-use crate::ci::git;
-use crate::files;
+use crate::{files, git};
 
 /// The content of `path` in a checkout of the `named` commit. `None` for a file on the disk that is the same for the checked-out
 /// commit, such as a download.
@@ -46,7 +44,7 @@ async fn depends_on_checked_out_commit(named: CommitFiles<'_>, path: &Path) -> R
     else {
         return Ok(false);
     };
-    let head = head.parse::<CommitHash>().map_err(|error| to_git_error(error.to_string()))?;
+    let head = git::parse_commit(&head).map_err(to_git_error)?;
 
     // A link that is in no commit can lead to a checked-out file too.
     let on_disk = path.canonicalize().unwrap_or_else(|_| path.to_owned());

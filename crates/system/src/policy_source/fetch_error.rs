@@ -4,7 +4,7 @@ use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
 use super::remote_settings::RemoteSettings;
-use crate::git_remote::{is_certificate_failure, is_login_failure};
+use crate::git::{GitFailure, GitFailureKind};
 
 /// A variable of each CI service, and how its jobs keep a login after the checkout.
 const LOGINS_OF_JOBS: [(&str, &str); 6] = [
@@ -19,11 +19,6 @@ const LOGINS_OF_JOBS: [(&str, &str); 6] = [
     ("CIRCLECI", "Give the job the project's SSH key, with `add_ssh_keys`"),
 ];
 
-/// The cause of an error about a fetch: the messages of git.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct FetchFailure(String);
-
 /// Whether a run has already read a policy from the remote.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum FetchStage {
@@ -34,19 +29,20 @@ pub(super) enum FetchStage {
 
 /// `branch` is a phrase such as "the default branch of `origin`".
 pub(super) fn to_fetch_error(
-    cause: &Error,
+    failure: &GitFailure,
     branch: &str,
     settings: &RemoteSettings,
     stage: FetchStage,
 ) -> Error {
-    let messages = cause.to_string();
-    let advice = cause.hint_text().map_or_else(|| advise_on_messages(&messages, stage), str::to_owned);
     let mut error = Error::undecided(to_printable_line(&format!("cannot fetch the policy from {branch}")))
-        .caused_by(FetchFailure(messages))
-        .hint(advice);
+        .caused_by(failure.clone())
+        .hint(failure.advise().map_or_else(|| advise_on_set_up(failure.kind(), stage), str::to_owned));
 
     if stage == FetchStage::Repeat {
-        return if cause.is_awaitable() { error.into_awaitable() } else { error };
+        return if failure.can_pass() { error.into_awaitable() } else { error };
+    }
+    if failure.advise().is_some() {
+        return error;
     }
     for file in &settings.ignored_files {
         error = error.add_hint(to_printable_line(&format!(
@@ -62,24 +58,19 @@ pub(super) fn to_fetch_error(
     error
 }
 
-fn advise_on_messages(messages: &str, stage: FetchStage) -> String {
-    if is_certificate_failure(messages) {
-        return "if the remote has a private certificate authority, name its file with `--ca-file`"
-            .to_owned();
+fn advise_on_set_up(kind: GitFailureKind, stage: FetchStage) -> String {
+    match (kind, stage) {
+        (GitFailureKind::Login, FetchStage::First) => {
+            let of_job = LOGINS_OF_JOBS.into_iter().find(|(variable, _)| std::env::var_os(variable).is_some());
+            let step = of_job.map_or("Set up a credential helper, or an SSH key that asks nothing", |(_, step)| step);
+            return format!("git needs a login that may read the repository. {step}");
+        }
+        (GitFailureKind::Login, FetchStage::Repeat) => {
+            "git's login has worked earlier in this run, so it may have expired. Run the command again, with a new login"
+        }
+        (GitFailureKind::Certificate, _) => "if the remote has a private certificate authority, name its file with `--ca-file`",
+        (GitFailureKind::DumbProtocol, _) => "serve the repository with git's smart protocol, as each forge does",
+        _ => "check the address of the remote and the connection to it, and run the command again",
     }
-    if messages.contains("dumb http") {
-        return "serve the repository with git's smart protocol, as each forge does".to_owned();
-    }
-    if !is_login_failure(messages) {
-        return "check the address of the remote and git's login for it, and run the command again"
-            .to_owned();
-    }
-    if stage == FetchStage::Repeat {
-        return "git's login has worked earlier in this run, so it may have expired. Run the command again, with a new login"
-            .to_owned();
-    }
-
-    let of_job = LOGINS_OF_JOBS.into_iter().find(|(variable, _)| std::env::var_os(variable).is_some());
-    let step = of_job.map_or("Set up a credential helper, or an SSH key that asks nothing", |(_, step)| step);
-    format!("git needs a login that may read the repository. {step}")
+    .to_owned()
 }

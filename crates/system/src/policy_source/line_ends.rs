@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::temporary_repository::TemporaryRepository;
-use crate::ci::git;
+use crate::git::{self, GitFailure};
 
 /// These attributes take precedence, so that git converts nothing but line ends.
 const NO_OTHER_CONVERSION: &[u8] = b"* -filter -ident -working-tree-encoding\n";
@@ -13,7 +13,7 @@ pub(super) async fn convert_line_ends(
     path: &Path,
     content: Vec<u8>,
     attributes: &[(PathBuf, Vec<u8>)],
-) -> Result<Vec<u8>, String> {
+) -> Result<Vec<u8>, GitFailure> {
     // Without settings, only `eol=crlf` changes a line end.
     if !attributes.iter().any(|(_, text)| String::from_utf8_lossy(text).contains("eol=crlf")) {
         return Ok(content);

@@ -10,8 +10,7 @@ use quorate_verify::attestation::CommitHash;
 use super::commit_files::{CommitFile, CommitFiles, PathEnd};
 use super::named_commit::split_remote_branch;
 use super::to_git_error;
-use crate::ci::git;
-use crate::files;
+use crate::{files, git};
 
 /// A change to the policy, or to a file that it names.
 pub enum LocalChange {

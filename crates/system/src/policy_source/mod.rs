@@ -30,7 +30,6 @@ use std::sync::Arc;
 pub use checkout::CheckoutFolders;
 pub use commit_files::CommitFiles;
 pub use committed_policy::{read_committed_policy, read_project_file};
-pub use fetch_error::FetchFailure;
 use jiff::Timestamp;
 pub use local_changes::LocalChange;
 pub use named_commit::NamedCommit;
@@ -42,8 +41,8 @@ pub use remote_branch::{FetchOptions, FetchedCommit};
 use self::commit_files::PathEnd;
 use self::remote_branch::RemoteBranch;
 use self::remote_settings::GitSettings;
-use crate::ci::git;
 use crate::files::{self, PolicyWithFiles};
+use crate::git::{self, GitFailure};
 
 /// The place from which a run reads its policy, the files that the policy names, and the trusted root.
 pub enum PolicySource {
@@ -157,6 +156,6 @@ pub async fn has_origin() -> bool {
 }
 
 /// The error if `git` fails in the checkout.
-fn to_git_error(why: String) -> Error {
+fn to_git_error(why: GitFailure) -> Error {
     Error::undecided("cannot read the checkout for the policy").caused_by(why)
 }

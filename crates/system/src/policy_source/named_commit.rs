@@ -9,7 +9,7 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 
 use super::to_git_error;
-use crate::ci::git;
+use crate::git::{self, GitFailure};
 
 /// Git prints no shorter hashes.
 const MIN_HASH_DIGITS: usize = 7;
@@ -78,7 +78,7 @@ impl NamedCommit {
 }
 
 /// The remote and the branch in a name such as `origin/main`. `origin` always counts as a remote, because hints print it.
-pub(super) async fn split_remote_branch(name: &str) -> Result<Option<(&str, &str)>, String> {
+pub(super) async fn split_remote_branch(name: &str) -> Result<Option<(&str, &str)>, GitFailure> {
     let name = name.strip_prefix("refs/remotes/").unwrap_or(name);
     let remotes = git::read_offline_text(&["remote"]).await?;
 
@@ -90,7 +90,7 @@ pub(super) async fn split_remote_branch(name: &str) -> Result<Option<(&str, &str
 
 /// The branch that a ref such as `refs/remotes/origin/HEAD` points to, or any other ref as it is. `None` for a pushed branch
 /// that is called `HEAD`.
-async fn follow_head(git_ref: String) -> Result<Option<String>, String> {
+async fn follow_head(git_ref: String) -> Result<Option<String>, GitFailure> {
     if git_ref.ends_with("/HEAD") {
         return git::find_git_line(&["symbolic-ref", "--quiet", &git_ref]).await;
     }
@@ -111,7 +111,7 @@ fn list_possible_refs(name: &str, begins_with_remote: bool) -> Vec<String> {
     }
 }
 
-async fn list_commits_with_hash(start: &str) -> Result<Vec<NamedCommit>, String> {
+async fn list_commits_with_hash(start: &str) -> Result<Vec<NamedCommit>, GitFailure> {
     let mut commits = Vec::new();
     if start.len() < MIN_HASH_DIGITS || !start.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Ok(commits);

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use quorate_verify::attestation::CommitHash;
 
 use super::checkout::{CheckoutFolders, UNREADABLE_CHECKOUT, find_folder_with_git_data, resolve_folder_of};
-use crate::ci::{git, origin};
+use crate::ci::origin;
+use crate::git::{self, GitFailure};
 
 /// A checked-out git tag that has brought a policy.
 pub struct GitTagOfPolicy {
@@ -18,8 +19,8 @@ pub struct GitTagOfPolicy {
 /// The git tag from which `policy` comes: that of the current checkout, or that of the CI job in another checkout.
 ///
 /// # Errors
-/// The reason as text, if `policy` is inside a checkout that `git` cannot read.
-pub async fn find_git_tag_of_policy(policy: &Path) -> Result<Option<GitTagOfPolicy>, String> {
+/// If `policy` is inside a checkout that `git` cannot read.
+pub async fn find_git_tag_of_policy(policy: &Path) -> Result<Option<GitTagOfPolicy>, GitFailure> {
     match find_in_current_checkout(policy).await? {
         None => find_in_other_checkout(policy).await,
         Some(name) => Ok(Some(GitTagOfPolicy { name, other_checkout: None })),
@@ -27,7 +28,7 @@ pub async fn find_git_tag_of_policy(policy: &Path) -> Result<Option<GitTagOfPoli
 }
 
 /// A job can check out its git tag in a folder below the current one, as with the input `path` of actions/checkout.
-async fn find_in_other_checkout(policy: &Path) -> Result<Option<GitTagOfPolicy>, String> {
+async fn find_in_other_checkout(policy: &Path) -> Result<Option<GitTagOfPolicy>, GitFailure> {
     let Some(job) = origin::find_git_tag_of_job().await else { return Ok(None) };
     let Ok(target) = policy.canonicalize() else { return Ok(None) };
     let Some(top) = target.ancestors().find(|folder| folder.join(".git").exists()) else { return Ok(None) };
@@ -49,14 +50,14 @@ async fn find_in_other_checkout(policy: &Path) -> Result<Option<GitTagOfPolicy>,
 
 /// The git tag at which the current checkout is detached, if `policy` is one of its tracked files. `None` also if the default
 /// branch is at that commit.
-async fn find_in_current_checkout(policy: &Path) -> Result<Option<String>, String> {
+async fn find_in_current_checkout(policy: &Path) -> Result<Option<String>, GitFailure> {
     let Some(top) = find_folder_with_git_data() else { return Ok(None) };
     let mut places = list_places_below(&top, policy);
     if places.is_empty() {
         return Ok(None);
     }
 
-    let checkout = CheckoutFolders::find().await?.ok_or(UNREADABLE_CHECKOUT)?;
+    let checkout = CheckoutFolders::find().await?.ok_or_else(|| GitFailure::other(UNREADABLE_CHECKOUT))?;
     // A file of an inner checkout is not tracked here, but a link to it can be.
     places.retain(|place| place.parent().is_some_and(|folder| checkout.contains(folder)));
     if git::find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await?.is_some()
@@ -65,7 +66,9 @@ async fn find_in_current_checkout(policy: &Path) -> Result<Option<String>, Strin
         return Ok(None);
     }
 
-    let head = git::find_head_commit().await.ok_or("`git` cannot read the checked-out commit")?;
+    let head = git::find_head_commit()
+        .await
+        .ok_or_else(|| GitFailure::other("`git` cannot read the checked-out commit"))?;
     // Some jobs fetch only the commit of their git tag.
     let of_job = origin::find_git_tag_of_job().await.filter(|job| job.commit == head).map(|job| job.name);
     let of_checkout = git::list_tags_of_head(&head).await.pop();
@@ -83,13 +86,13 @@ fn list_places_below(top: &Path, path: &Path) -> Vec<PathBuf> {
     links.chain([target]).filter(|place| place.starts_with(top)).collect()
 }
 
-async fn is_any_tracked(top: &Path, paths: &[PathBuf]) -> Result<bool, String> {
+async fn is_any_tracked(top: &Path, paths: &[PathBuf]) -> Result<bool, GitFailure> {
     let mut list = git::new_git_command(&["--literal-pathspecs", "ls-files", "--"]);
     Ok(!paths.is_empty() && !git::read_offline(list.args(paths).current_dir(top)).await?.is_empty())
 }
 
 /// A contributor can push a branch `master` beside `main`, so each branch that could be the default must be at the commit.
-async fn is_default_branch_at(commit: &CommitHash) -> Result<bool, String> {
+async fn is_default_branch_at(commit: &CommitHash) -> Result<bool, GitFailure> {
     if git::find_origin_default_branch().await?.is_none() {
         // With git-flow, `main` is at the last release, and the default branch is `develop`.
         let list = ["for-each-ref", "--format=%(objectname)", "refs/remotes/origin"];
@@ -113,10 +116,7 @@ async fn is_default_branch_at(commit: &CommitHash) -> Result<bool, String> {
 }
 
 /// For each branch that could be the default branch: its commit as last fetched from `origin`, and its local commit.
-///
-/// # Errors
-/// The reason as text, when `git` fails.
-pub async fn list_default_branch_commits() -> Result<Vec<Vec<CommitHash>>, String> {
+pub async fn list_default_branch_commits() -> Result<Vec<Vec<CommitHash>>, GitFailure> {
     // Only `git clone` is sure to record that branch, and after a rename of `master`, `git fetch` leaves the record as it was.
     let recorded = git::find_origin_default_branch().await?.filter(|name| name != "master");
     let names = recorded.as_deref().map_or(vec!["main", "master"], |name| vec![name]);

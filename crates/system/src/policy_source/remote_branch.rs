@@ -14,14 +14,14 @@ use std::time::Duration;
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
+use tokio::process::Command;
 
 use super::checkout::CheckoutFolders;
 use super::commit_files::CommitFiles;
 use super::fetch_error::{FetchStage, to_fetch_error};
 use super::remote_settings::{GitSettings, RemoteSettings, check_git_version};
 use super::temporary_repository::TemporaryRepository;
-use crate::ci::git;
-use crate::git_remote::{check_is_not_web_page, is_certificate_failure, retry_outages, run_with_remote};
+use crate::git::{self, GitFailure, GitFailureKind, GitRemote, check_is_not_web_page};
 use crate::sync::lock;
 
 const WITHOUT_FILES: &str = "--filter=blob:none";
@@ -45,7 +45,7 @@ pub(super) struct RemoteBranch {
     /// `None` for the default branch.
     branch: Option<String>,
     settings: RemoteSettings,
-    time_limit: Duration,
+    connection: GitRemote,
     /// Whether the checkout also has the remote `upstream`, and no option has chosen between the two.
     may_be_fork: bool,
     needs_further_authorities: AtomicBool,
@@ -98,12 +98,13 @@ impl RemoteBranch {
             ));
         };
 
+        let settings = settings.select_remote(remote, &checkout, options.ca_file)?;
         Ok(Self {
             remote: remote.to_owned(),
             branch: (branch != "HEAD").then(|| branch.to_owned()),
-            settings: settings.select_remote(remote, &checkout, options.ca_file)?,
+            connection: GitRemote::new(options.time_limit, settings.list_names()),
+            settings,
             checkout,
-            time_limit: options.time_limit,
             may_be_fork,
             needs_further_authorities: AtomicBool::new(false),
         })
@@ -125,7 +126,7 @@ impl RemoteBranch {
             self.download_folders(&tip.commit, &repository).await?;
             Ok(Some((tip, repository)))
         };
-        let fetched = Box::pin(retry_outages(self.time_limit, attempt)).await;
+        let fetched = Box::pin(self.connection.retry_outages(attempt)).await;
         let (BranchTip { branch, commit }, repository) = self.require_branch(fetched, stage)?;
 
         Ok(FetchedCommit {
@@ -139,17 +140,23 @@ impl RemoteBranch {
         })
     }
 
-    fn new_repository(&self) -> Result<TemporaryRepository, Error> {
-        TemporaryRepository::beside_link_to(&self.checkout.repository).map_err(Error::undecided)
+    fn new_repository(&self) -> Result<TemporaryRepository, GitFailure> {
+        TemporaryRepository::beside_link_to(&self.checkout.repository)
     }
 
-    async fn list_tip(&self, repository: &TemporaryRepository) -> Result<Option<BranchTip>, Error> {
+    async fn list_tip(&self, repository: &TemporaryRepository) -> Result<Option<BranchTip>, GitFailure> {
         let wanted = self.branch.as_ref().map(|branch| format!("refs/heads/{branch}"));
         // `HEAD` tells a missing branch from an answer without any ref.
         let list: Vec<&str> =
             ["ls-remote", "--symref", "origin", "HEAD"].into_iter().chain(wanted.as_deref()).collect();
 
-        let listing = self.send_request(repository, &list).await?;
+        let mut git = self.new_request(repository, &list)?;
+        let listing = match self.connection.list_refs(&mut git).await {
+            Err(failure) if self.add_authorities_after(&failure) => {
+                self.connection.list_refs(&mut self.new_request(repository, &list)?).await?
+            }
+            listing => listing?,
+        };
         check_is_not_web_page(&listing, &self.settings.url)?;
         Ok(find_tip(&listing, self.branch.as_deref()))
     }
@@ -160,7 +167,7 @@ impl RemoteBranch {
         &self,
         commit: &CommitHash,
         repository: &TemporaryRepository,
-    ) -> Result<(), Error> {
+    ) -> Result<(), GitFailure> {
         if repository.has_folders_of(commit).await {
             return Ok(());
         }
@@ -168,37 +175,37 @@ impl RemoteBranch {
         if let Some(head) = git::find_head_commit().await
             && repository.has_folders_of(&head).await
         {
-            repository.offer_commit(&head).map_err(Error::undecided)?;
+            repository.offer_commit(&head).await?;
         }
         let fetch = ["fetch", "--quiet", "--no-tags", "--depth=1", WITHOUT_FILES, "origin", commit.as_str()];
-        self.send_request(repository, &fetch).await.map(drop)
+        self.connection.fetch(&mut self.new_request(repository, &fetch)?).await
     }
 
-    /// Git can only replace its authorities, so the further ones get a second attempt.
-    async fn send_request(
+    fn new_request(
         &self,
         repository: &TemporaryRepository,
         arguments: &[&str],
-    ) -> Result<String, Error> {
-        loop {
-            let mut git = repository.new_command(arguments);
-            self.settings.apply_to(&mut git);
-            let has_further_authorities = self.needs_further_authorities.load(Ordering::Relaxed);
-            if has_further_authorities {
-                git.env("GIT_SSL_CAINFO", repository.store_authorities(&self.settings.authority_files)?);
-            }
-
-            let can_repeat = !has_further_authorities && !self.settings.authority_files.is_empty();
-            match run_with_remote(&mut git, self.time_limit).await {
-                Err(error) if can_repeat && is_certificate_failure(&error.to_string()) => {
-                    self.needs_further_authorities.store(true, Ordering::Relaxed);
-                }
-                result => return result,
-            }
+    ) -> Result<Command, GitFailure> {
+        let mut git = repository.new_command(arguments);
+        self.settings.apply_to(&mut git);
+        if self.needs_further_authorities.load(Ordering::Relaxed) {
+            git.env("GIT_SSL_CAINFO", repository.store_authorities(&self.settings.authority_files)?);
         }
+        Ok(git)
     }
 
-    fn require_branch<T>(&self, answer: Result<Option<T>, Error>, stage: FetchStage) -> Result<T, Error> {
+    /// Git can only replace its authorities, so the further ones get a second attempt. Returns whether there is one.
+    fn add_authorities_after(&self, failure: &GitFailure) -> bool {
+        failure.kind() == GitFailureKind::Certificate
+            && !self.settings.authority_files.is_empty()
+            && !self.needs_further_authorities.swap(true, Ordering::Relaxed)
+    }
+
+    fn require_branch<T>(
+        &self,
+        answer: Result<Option<T>, GitFailure>,
+        stage: FetchStage,
+    ) -> Result<T, Error> {
         let branch =
             self.branch.as_ref().map_or("default branch".to_owned(), |branch| format!("branch `{branch}`"));
         let remote = &self.remote;
@@ -238,7 +245,7 @@ impl FetchedCommit {
     pub async fn has_later_change(&self) -> Result<bool, Error> {
         let source = &self.source;
         let attempt = || async { source.list_tip(&source.new_repository()?).await };
-        let listed = Box::pin(retry_outages(source.time_limit, attempt)).await;
+        let listed = Box::pin(source.connection.retry_outages(attempt)).await;
         if source.require_branch(listed, FetchStage::Repeat)?.commit == *lock(&self.last_equal_commit) {
             return Ok(false);
         }
@@ -266,18 +273,18 @@ impl FetchedCommit {
 
         let fetch = async |wanted: [&str; 4]| {
             let arguments = [&["-c", OFFER_NOTHING, "fetch", "--quiet", "--no-tags"][..], &wanted].concat();
-            self.source.send_request(&self.repository, &arguments).await.map(drop)
+            self.source.connection.fetch(&mut self.source.new_request(&self.repository, &arguments)?).await
         };
         let attempt = || async {
             match fetch([WITHOUT_FILES, "--no-write-fetch-head", "origin", id]).await {
                 // With version 0 of the protocol, a server can have filters, and still refuse a single file.
-                Err(error) if error.to_string().contains("unadvertised object") => {
+                Err(failure) if failure.kind() == GitFailureKind::UnadvertisedObject => {
                     fetch(["--no-filter", "--depth=1", "origin", self.commit.as_str()]).await
                 }
                 result => result,
             }
         };
-        Box::pin(retry_outages(self.source.time_limit, attempt)).await.map_err(|cause| {
+        Box::pin(self.source.connection.retry_outages(attempt)).await.map_err(|cause| {
             to_fetch_error(&cause, &format!("`{}`", self.name), &self.source.settings, self.stage)
         })
     }

@@ -14,13 +14,13 @@ use tokio::process::Command;
 
 use super::checkout::CheckoutFolders;
 use super::to_git_error;
-use crate::ci::git;
+use crate::git;
 
 /// The beginnings of the names that apply to each remote.
 const CONNECTION_SETTINGS: [&str; 8] =
     ["core.askpass", "core.gitproxy", "core.sshcommand", "credential.", "http.", "protocol.", "ssh.", "url."];
 /// The ends of further names below `remote.NAME`.
-const SETTINGS_OF_REMOTE: [&str; 2] = ["proxy", "proxyauthmethod"];
+const SETTINGS_OF_REMOTE: [&str; 3] = ["proxy", "proxyauthmethod", "uploadpack"];
 
 /// Older versions cannot take their settings only from variables, so they would read the files of the checkout.
 const OLDEST_GIT: (u32, u32) = (2, 32);
@@ -146,6 +146,10 @@ fn resolve_local_path(url: &str, checkout: &CheckoutFolders) -> Option<String> {
 }
 
 impl RemoteSettings {
+    pub(super) fn list_names(&self) -> impl Iterator<Item = &str> {
+        self.others.iter().map(|(name, _)| name.as_str())
+    }
+
     /// Whether a setting can name a file, such as a login or a program.
     pub(super) fn may_name_files(&self) -> bool {
         const ENDS: [&str; 5] = [".askpass", ".helper", ".sshcommand", ".sslcainfo", ".sslcert"];
@@ -162,7 +166,7 @@ impl RemoteSettings {
             .chain([("remote.origin.url", self.url.as_str())])
             .collect();
 
-        git.env("GIT_CONFIG_COUNT", settings.len().to_string());
+        git.env("SSH_ASKPASS", "false").env("GIT_CONFIG_COUNT", settings.len().to_string());
         for (index, (name, value)) in settings.into_iter().enumerate() {
             git.env(format!("GIT_CONFIG_KEY_{index}"), name).env(format!("GIT_CONFIG_VALUE_{index}"), value);
         }

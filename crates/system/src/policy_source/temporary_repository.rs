@@ -5,13 +5,12 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use quorate_types::error::Error;
 use quorate_verify::attestation::CommitHash;
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use crate::ci::git;
 use crate::files;
+use crate::git::{self, GitFailure, GitFailureKind};
 
 /// Git sets most of these for a hook, and they lead back to the checkout.
 const CHECKOUT_VARIABLES: [&str; 9] = [
@@ -43,24 +42,23 @@ pub(super) struct TemporaryRepository {
 
 impl TemporaryRepository {
     /// Only creates the folder. That is enough to list the refs of a remote.
-    pub(super) fn new() -> Result<Self, String> {
+    pub(super) fn new() -> Result<Self, GitFailure> {
         let create = || {
             let owner = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o700)).tempdir()?;
             std::io::Result::Ok(Self { folder: owner.path().canonicalize()?, _owner: owner })
         };
-        create().map_err(|error| describe_write_error(&error))
+        create().map_err(|error| to_write_failure(&error))
     }
 
     /// With a link `.git` to the data of a checkout, for a setting such as `store --file=.git/credentials`.
-    pub(super) fn beside_link_to(checkout_data: &Path) -> Result<Self, String> {
+    pub(super) fn beside_link_to(checkout_data: &Path) -> Result<Self, GitFailure> {
         let repository = Self::new()?;
-        symlink(checkout_data, repository.folder.join(".git"))
-            .map_err(|error| describe_write_error(&error))?;
+        symlink(checkout_data, repository.folder.join(".git")).map_err(|error| to_write_failure(&error))?;
         Ok(repository)
     }
 
     /// `object_id` is an example of its IDs.
-    pub(super) async fn create(&self, object_id: &str) -> Result<(), String> {
+    pub(super) async fn create(&self, object_id: &str) -> Result<(), GitFailure> {
         let mut init = self.new_command(&["init", "--quiet", "--bare", "--template="]);
         git::read_offline(init.envs([git::object_format_variable(object_id)])).await.map(drop)
     }
@@ -70,40 +68,44 @@ impl TemporaryRepository {
         &self,
         objects: &Path,
         commit: &CommitHash,
-    ) -> Result<(), Error> {
-        self.create(commit.as_str()).await.map_err(Error::undecided)?;
+    ) -> Result<(), GitFailure> {
+        self.create(commit.as_str()).await?;
         self.write("repository/objects/info/alternates", objects.as_os_str().as_bytes())
-            .map_err(Error::undecided)
     }
 
     /// Lets a fetch tell the server that this commit is here, without its history.
-    pub(super) fn offer_commit(&self, commit: &CommitHash) -> Result<(), String> {
-        let line = format!("{commit}\n");
-        self.write("repository/shallow", line.as_bytes())?;
-        self.write("repository/refs/heads/checked-out", line.as_bytes())
+    pub(super) async fn offer_commit(&self, commit: &CommitHash) -> Result<(), GitFailure> {
+        // No command of git writes this list without a fetch. Unlike a ref, it is a plain file in each format of a repository.
+        self.write("repository/shallow", format!("{commit}\n").as_bytes())?;
+        let mut add_ref = self.new_command(&["update-ref", "refs/heads/checked-out", commit.as_str()]);
+        git::read_offline(&mut add_ref).await.map(drop)
     }
 
     /// Joins files with certificates, and returns the path of the result.
-    pub(super) fn store_authorities(&self, sources: &[PathBuf]) -> Result<PathBuf, Error> {
+    pub(super) fn store_authorities(&self, sources: &[PathBuf]) -> Result<PathBuf, GitFailure> {
         const FILE: &str = "authorities.pem";
 
         let mut joined = String::new();
         for source in sources {
-            let text = files::read_text(source)
-                .map_err(|error| Error::undecided(format!("cannot read `{}`: {error}", source.display())))?;
+            let text = files::read_text(source).map_err(|error| {
+                GitFailure::new(
+                    GitFailureKind::Certificate,
+                    format!("cannot read `{}`: {error}", source.display()),
+                )
+            })?;
             joined.push_str(&text);
             joined.push('\n');
         }
-        self.write(FILE, joined.as_bytes()).map_err(Error::undecided)?;
+        self.write(FILE, joined.as_bytes())?;
         Ok(self.folder.join(FILE))
     }
 
     /// Writes a file below the folder. The data of git is in `repository`.
-    pub(super) fn write(&self, path: impl AsRef<Path>, content: &[u8]) -> Result<(), String> {
+    pub(super) fn write(&self, path: impl AsRef<Path>, content: &[u8]) -> Result<(), GitFailure> {
         let path = self.folder.join(path);
         let written =
             fs::create_dir_all(files::parent_folder(&path)).and_then(|()| fs::write(&path, content));
-        written.map_err(|error| describe_write_error(&error))
+        written.map_err(|error| to_write_failure(&error))
     }
 
     pub(super) async fn has_object(&self, id: &str) -> bool {
@@ -134,6 +136,9 @@ impl TemporaryRepository {
     }
 }
 
-fn describe_write_error(error: &std::io::Error) -> String {
-    format!("cannot write to a temporary folder in TMPDIR: {error}")
+fn to_write_failure(error: &std::io::Error) -> GitFailure {
+    GitFailure::new(
+        GitFailureKind::TemporaryFolder,
+        format!("cannot write to a temporary folder in TMPDIR: {error}"),
+    )
 }
