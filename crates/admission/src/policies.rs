@@ -192,13 +192,20 @@ impl ProjectReader<'_> {
         let mut known: BTreeMap<String, Result<Vec<u8>, String>> = BTreeMap::new();
         let mut known_bytes = 0;
         for project in self.cluster.projects().as_slice() {
-            // The parser cannot wait for `git`, so it starts again after each file that it has asked for.
-            while let Some(path) =
-                find_unknown_file(project, &known).filter(|_| known_bytes <= MAX_BYTES_OF_ALL_PROJECTS)
-            {
-                let content = read_project_file(commit, &file.locate(&path)).await?;
-                known_bytes += content.as_ref().map_or(0, Vec::len);
-                known.insert(path, content);
+            let policy = read_project_file(commit, &file.locate(&project.policy_path())).await?;
+            let further_paths = project.list_further_paths(policy.as_deref().unwrap_or_default());
+            known_bytes += policy.as_ref().map_or(0, Vec::len);
+            known.insert(project.policy_path(), policy);
+
+            for path in further_paths {
+                if !known.contains_key(&path) && known_bytes <= MAX_BYTES_OF_ALL_PROJECTS {
+                    let content = read_project_file(commit, &file.locate(&path)).await?;
+                    known_bytes += content.as_ref().map_or(0, Vec::len);
+                    known.insert(path, content);
+                }
+            }
+            if known_bytes > MAX_BYTES_OF_ALL_PROJECTS {
+                break;
             }
         }
 
@@ -247,18 +254,6 @@ impl ProjectReader<'_> {
             }
         }))
     }
-}
-
-/// The next file that a project needs.
-fn find_unknown_file(project: &Project, known: &BTreeMap<String, Result<Vec<u8>, String>>) -> Option<String> {
-    let mut unknown = None;
-    let _ = project.read_files(|path| {
-        known.get(path).cloned().unwrap_or_else(|| {
-            unknown = Some(path.to_owned());
-            Err(String::new())
-        })
-    });
-    unknown
 }
 
 /// The text of a cluster file. It is read once, because it may be a pipe, and may change.

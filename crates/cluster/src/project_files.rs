@@ -2,10 +2,10 @@
 //!
 //! All paths are relative to the folder of the cluster file, which can be on a disk, in a commit or in a `ConfigMap`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::encoding::{decode_text, require_utf8};
-use quorate_verify::policy::{Policy, PolicyError, TrustedRootSource};
+use quorate_verify::policy::{Policy, PolicyDocument, PolicyError, TrustedRootSource};
 
 use crate::project::Project;
 use crate::project_root::{ProjectRoot, join_within};
@@ -64,6 +64,23 @@ impl Project {
             ProjectRoot::File(path) => Some(path),
             ProjectRoot::BuiltIn(_) | ProjectRoot::Tuf { .. } => None,
         }
+    }
+
+    /// The paths other than the policy's that [`Self::read_files`] can ask for, if the policy has this content.
+    pub fn list_further_paths(&self, policy: &[u8]) -> Vec<String> {
+        let root = match &self.root {
+            ProjectRoot::BuiltIn(_) => None,
+            ProjectRoot::File(path) | ProjectRoot::Tuf { initial_root: path, .. } => Some(path.clone()),
+        };
+
+        let text = require_utf8(policy).unwrap_or_default();
+        let document = PolicyDocument::parse(&text).ok();
+        let folder = self.folder();
+        let named = document.iter().flat_map(PolicyDocument::list_named_files);
+        let paths = root.into_iter().chain(named.filter_map(|name| join_within(&folder, name)));
+
+        let mut seen = BTreeSet::new();
+        paths.filter(|path| seen.insert(path.clone())).take(MAX_PROJECT_FILES).collect()
     }
 
     /// Reads the policy and the trusted root. `read_file` never gets a path outside the project's folder from the policy.

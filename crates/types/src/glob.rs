@@ -51,36 +51,20 @@ impl Glob {
 
     /// Whether some text matches both patterns.
     pub fn overlaps(&self, other: &Self) -> bool {
-        let own_chars: Vec<char> = self.0.chars().collect();
-        let other_chars: Vec<char> = other.0.chars().collect();
-
-        // `row[j]` tells whether the rest of `own_chars` and `other_chars[j..]` have a common match.
-        // Both are compared from their ends.
-        let mut next_row: Vec<bool> = Vec::new();
-        for i in (0..=own_chars.len()).rev() {
-            let mut row = vec![false; other_chars.len() + 1];
-            for j in (0..=other_chars.len()).rev() {
-                let without_own_char = next_row.get(j).copied().unwrap_or(false);
-                let without_other_char = row.get(j + 1).copied().unwrap_or(false);
-                let without_both = next_row.get(j + 1).copied().unwrap_or(false);
-
-                let has_common_match = match (own_chars.get(i), other_chars.get(j)) {
-                    (None, None) => true,
-                    // The star ends here, or matches one more character of the other pattern.
-                    (Some('*'), None) => without_own_char,
-                    (None, Some('*')) => without_other_char,
-                    (Some('*'), Some(_)) | (Some(_), Some('*')) => without_own_char || without_other_char,
-                    (Some(a), Some(b)) => a == b && without_both,
-                    (None, Some(_)) | (Some(_), None) => false,
-                };
-                if let Some(cell) = row.get_mut(j) {
-                    *cell = has_common_match;
-                }
+        match (self.split_ends(), other.split_ends()) {
+            (None, _) => other.matches(&self.0),
+            (_, None) => self.matches(&other.0),
+            // The stars of each pattern match the middle parts of the other, so only the ends can conflict.
+            (Some((start, end)), Some((other_start, other_end))) => {
+                (start.starts_with(other_start) || other_start.starts_with(start))
+                    && (end.ends_with(other_end) || other_end.ends_with(end))
             }
-            next_row = row;
         }
+    }
 
-        next_row.first().copied().unwrap_or(false)
+    /// The texts before the first star and after the last.
+    fn split_ends(&self) -> Option<(&str, &str)> {
+        Some((self.0.split_once('*')?.0, self.0.rsplit_once('*')?.1))
     }
 }
 
@@ -121,6 +105,32 @@ mod tests {
             ("*b", "a*", false),
         ] {
             assert_eq!(Glob::new(wide).is_superset_of(&Glob::new(narrow)), covers, "{wide} {narrow}");
+        }
+    }
+
+    /// All texts of these characters, up to this length.
+    fn list_texts(alphabet: &str, length: usize) -> Vec<String> {
+        let Some(shorter) = length.checked_sub(1) else { return vec![String::new()] };
+        let longer = list_texts(alphabet, shorter)
+            .into_iter()
+            .flat_map(|end| alphabet.chars().map(move |c| format!("{c}{end}")));
+        longer.chain([String::new()]).collect()
+    }
+
+    #[test]
+    fn short_globs_meet_exactly_if_a_search_finds_a_common_text() {
+        let texts = list_texts("ab", 8);
+        let matches = |pattern: String| {
+            let glob = Glob::new(&pattern);
+            (texts.iter().map(|text| glob.matches(text)).collect::<Vec<_>>(), glob)
+        };
+        let globs: Vec<_> = list_texts("ab*", 4).into_iter().map(matches).collect();
+
+        for (one_matches, one) in &globs {
+            for (two_matches, two) in &globs {
+                let has_common_text = one_matches.iter().zip(two_matches).any(|(a, b)| *a && *b);
+                assert_eq!(one.overlaps(two), has_common_text, "{one:?} {two:?}");
+            }
         }
     }
 

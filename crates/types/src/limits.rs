@@ -50,6 +50,10 @@ limits! {
     MAX_VOTE_FILES: usize = 200, "votes from files";
     /// The most bytes of all votes that a run reads from files.
     MAX_VOTE_FILES_BYTES: usize = 16 << 20, "size of votes from files";
+    /// A file counts each time that the policy names it.
+    MAX_COMMITTED_POLICY_BYTES: usize = 16 << 20, "policy from git, together with its files";
+    /// Each file costs several runs of `git`, and a policy names about one for each key.
+    MAX_COMMITTED_POLICY_FILES: usize = 256, "files that a policy from git names";
     /// The most bytes of an offline bundle, as of any manifest.
     MAX_PACK_BYTES: usize = 4 << 20, "offline bundle";
     /// The most entries of one kind that a comparison lists. It counts all of them.

@@ -153,7 +153,7 @@ impl CertificateMatcher {
     }
 
     /// Whether one certificate could match both.
-    fn overlaps(&self, other: &Self) -> bool {
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
         let conflicts = |(claim, value): (&CertificateClaim, &String)| {
             other.claims.get(claim).is_some_and(|theirs| theirs != value)
         };

@@ -56,6 +56,7 @@ pub use model::{
     AgreementLevel, ContractRule, ImageRule, Policy, ReleaseLogRule, TransparencyLevel, TrustRule,
     TrustedRootSource, Waiver,
 };
+pub use parser::PolicyDocument;
 pub use parser::error::PolicyError;
 pub use question::{ImageEvidence, ReleaseExpectations, VerdictPurpose};
 pub use weak::{WeakSpot, find_weak_spots};

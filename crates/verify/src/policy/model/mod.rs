@@ -73,6 +73,15 @@ impl Policy {
         &self.image_rules
     }
 
+    /// This policy without `names`, so that each rule only leads to its own repository. The digest stays.
+    #[must_use]
+    pub fn without_other_names(mut self) -> Self {
+        for rule in &mut self.image_rules {
+            rule.accepted_names.clear();
+        }
+        self
+    }
+
     /// The first rule for `repository`.
     pub fn find_image_rule(&self, repository: &Repository) -> Option<&ImageRule> {
         self.rules_for_repository(repository).into_iter().next()

@@ -59,6 +59,10 @@ enum UnreachableAction {
 }
 
 impl RawAnchor {
+    pub(super) fn log_file(&self) -> Option<&str> {
+        self.log.as_deref()
+    }
+
     /// The name to show in messages.
     pub(super) fn name(&self) -> &str {
         self.log.as_ref().or(self.address.as_ref()).map_or("", String::as_str)

@@ -84,42 +84,59 @@ impl<'de> Deserialize<'de> for RawRevocation {
     }
 }
 
-/// Checks that each name, id, key, certificate and slot belongs to one builder.
-pub(super) fn check_builders_are_distinct(builders: &[Builder]) -> Result<(), PolicyError> {
-    let mut ids: BTreeMap<&str, &str> = BTreeMap::new();
-    let mut credentials: Vec<(&AcceptedSigner, &str)> = Vec::new();
-    let mut slots: BTreeMap<&Slot, &str> = BTreeMap::new();
+/// The names, ids, keys, certificates and slots of the builders so far, each with the name of its builder.
+#[derive(Default)]
+pub(super) struct DistinctBuilders {
+    ids: BTreeMap<String, String>,
+    keys: BTreeMap<PublicKey, String>,
+    /// Patterns can overlap without being equal, so each is compared with all others.
+    certificates: Vec<(CertificateMatcher, String)>,
+    slots: BTreeMap<Slot, String>,
+}
 
-    for builder in builders {
-        let table = format!("[[builder]] {:?}", builder.name);
-        let duplicate_error =
-            |what: String, other: &str| table_error(&table, format!("{what} also belongs to {other:?}"));
+impl DistinctBuilders {
+    /// Fails if a value of this builder is repeated.
+    pub(super) fn add(&mut self, table: &str, builder: &Builder) -> Result<(), PolicyError> {
+        let owner = || builder.name.clone();
+        let refuse =
+            |what: String, other: &str| Err(table_error(table, format!("{what} also belongs to {other:?}")));
 
         for id in std::iter::once(&builder.name).chain(&builder.ids) {
-            if let Some(other) = ids.insert(id, &builder.name) {
-                return Err(duplicate_error(format!("the name or id {id:?}"), other));
+            if let Some(other) = self.ids.insert(id.clone(), owner()) {
+                return refuse(format!("the name or id {id:?}"), &other);
             }
         }
 
-        for BuilderCredential { may_sign: signer, .. } in &builder.credentials {
-            if let Some((_, other)) = credentials.iter().find(|(other, _)| other.overlaps(signer)) {
-                let what = match signer {
-                    AcceptedSigner::Key(key) => format!("the {key:?}"),
-                    AcceptedSigner::Certificate(matcher) => format!("some certificate of {matcher}"),
-                };
-                return Err(duplicate_error(what, other));
+        for credential in &builder.credentials {
+            match &credential.may_sign {
+                AcceptedSigner::Key(key) => {
+                    if let Some(other) = self.keys.insert(key.clone(), owner()) {
+                        return refuse(format!("the {key:?}"), &other);
+                    }
+                }
+                AcceptedSigner::Certificate(matcher) => {
+                    if let Some((_, other)) =
+                        self.certificates.iter().find(|(other, _)| other.overlaps(matcher))
+                    {
+                        return refuse(format!("some certificate of {matcher}"), other);
+                    }
+                    self.certificates.push((matcher.clone(), owner()));
+                }
             }
-            credentials.push((signer, &builder.name));
         }
 
         for slot in &builder.slots {
-            if let Some(other) = slots.insert(slot, &builder.name) {
-                return Err(duplicate_error(format!("the slot {:?}", slot.as_str()), other));
+            if let Some(other) = self.slots.insert(slot.clone(), owner()) {
+                return refuse(format!("the slot {:?}", slot.as_str()), &other);
             }
         }
+        Ok(())
     }
+}
 
-    Ok(())
+/// Whether the value of `key` is the key itself, and not the path of its file.
+fn is_inline_key(value: &str) -> bool {
+    value.contains("-----BEGIN")
 }
 
 fn parse_builder_systems(table: &str, names: &[String]) -> Result<BTreeSet<NixSystem>, PolicyError> {
@@ -134,6 +151,11 @@ fn parse_builder_systems(table: &str, names: &[String]) -> Result<BTreeSet<NixSy
 }
 
 impl RawBuilder {
+    pub(super) fn list_key_files(&self) -> impl Iterator<Item = &str> {
+        let values = self.key.iter().chain(self.keys.iter().map(|entry| &entry.key));
+        values.map(String::as_str).filter(|value| !is_inline_key(value))
+    }
+
     /// `read_key_file` returns the text of a key file.
     pub(super) fn parse(
         self,
@@ -281,7 +303,7 @@ impl RawBuilderKey {
         read_key_file: &mut impl FnMut(&str) -> Result<String, String>,
     ) -> Result<AcceptedSigner, PolicyError> {
         let file;
-        let pem = if self.key.contains("-----BEGIN") {
+        let pem = if is_inline_key(&self.key) {
             &self.key
         } else {
             file = read_key_file(&self.key).map_err(|problem| table_error(table, problem))?;

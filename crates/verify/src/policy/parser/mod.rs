@@ -9,10 +9,10 @@ mod shared_repository;
 mod tag;
 mod trust;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anchor::RawAnchor;
-use builder::RawBuilder;
+use builder::{DistinctBuilders, RawBuilder};
 use error::{PolicyError, check_name, line_at_offset, parse_toml, table_error};
 use image::RawImageRule;
 use quorate_types::fields;
@@ -88,22 +88,57 @@ impl Policy {
         text: &str,
         mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, PolicyError> {
-        Self::parse_tables(text, &mut read_file).map_err(|error| error.point_at_field(text))
+        PolicyDocument::parse(text)?.load(&mut read_file)
+    }
+}
+
+/// The tables of a policy, before its files are read. A caller that must wait for these files gets them between the two steps.
+pub struct PolicyDocument<'a> {
+    text: &'a str,
+    tables: RawPolicy,
+}
+
+impl<'a> PolicyDocument<'a> {
+    /// The first step of [`Policy::parse`].
+    ///
+    /// # Errors
+    /// If the text is not TOML, or does not have the fields of a policy.
+    pub fn parse(text: &'a str) -> Result<Self, PolicyError> {
+        let tables: RawPolicy =
+            parse_toml(text).map_err(|error| point_to_image_table(error, text).point_at_field(text))?;
+        if tables.version != 1 {
+            let problem = format!("{} is not supported; write `version = 1`", tables.version);
+            return Err(table_error("version", problem));
+        }
+        Ok(Self { text, tables })
     }
 
-    /// Not generic, because the program would contain a copy of the parser for each caller.
-    fn parse_tables(
-        text: &str,
-        read_file: &mut dyn FnMut(&str) -> Result<Vec<u8>, String>,
-    ) -> Result<Self, PolicyError> {
-        let file: RawPolicy = parse_toml(text).map_err(|error| point_to_image_table(error, text))?;
-        if file.version != 1 {
-            return Err(table_error(
-                "version",
-                format!("{} is not supported; write `version = 1`", file.version),
-            ));
-        }
+    /// The paths that [`Self::load`] can ask for, in that order. A path can repeat.
+    pub fn list_named_files(&self) -> impl Iterator<Item = &str> {
+        let RawPolicy { builder, trust, anchor, .. } = &self.tables;
+        let keys = builder.iter().flat_map(|table| table.get_ref().list_key_files());
+        let roots = trust.values().filter_map(|table| table.get_ref().root_file());
+        keys.chain(roots).chain(anchor.iter().filter_map(|table| table.get_ref().log_file()))
+    }
 
+    /// The second step of [`Policy::parse`]. It is not generic, because the program would contain a copy for each caller.
+    ///
+    /// # Errors
+    /// Any part of the policy that could have less effect than it seems to have.
+    pub fn load(
+        self,
+        read_file: &mut dyn FnMut(&str) -> Result<Vec<u8>, String>,
+    ) -> Result<Policy, PolicyError> {
+        let text = self.text;
+        self.parse_tables(read_file).map_err(|error| error.point_at_field(text))
+    }
+
+    fn parse_tables(
+        self,
+        read_file: &mut dyn FnMut(&str) -> Result<Vec<u8>, String>,
+    ) -> Result<Policy, PolicyError> {
+        let Self { text, tables: file } = self;
+        // This reads all text before the table, so only an error calls it.
         let line_at = |at| line_at_offset(text, at);
         let mut digest_input = text.as_bytes().to_vec();
         let mut read_and_pin = |path: &str| {
@@ -115,14 +150,14 @@ impl Policy {
 
         let builders = parse_builder_tables(file.builder, line_at, &mut read_and_pin)?;
         let trusts = parse_trust_tables(file.trust, line_at, &mut read_and_pin)?;
-        let is_used = |name: &String| builders.iter().any(|builder| builder.trust == *name);
-        let unused_trusts = trusts.keys().filter(|name| !is_used(name)).cloned().collect();
+        let defined_trusts: Vec<String> = trusts.keys().cloned().collect();
         let trusts = keep_used_trusts(trusts, &builders)?;
+        let unused_trusts = defined_trusts.into_iter().filter(|name| !trusts.contains_key(name)).collect();
         let images = parse_image_tables(file.image, &builders, &trusts, line_at)?;
         let waivers = parse_waiver_tables(file.waive, line_at)?;
         let (release_logs, contracts) = parse_anchor_tables(file.anchor, &images, line_at, read_and_pin)?;
 
-        Ok(Self {
+        Ok(Policy {
             digest: Digest::of(&digest_input),
             image_rules: images,
             builders,
@@ -141,16 +176,19 @@ fn parse_builder_tables(
     mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
 ) -> Result<Vec<Builder>, PolicyError> {
     let mut builders = Vec::new();
+    let mut distinct = DistinctBuilders::default();
     for builder in tables {
-        let line = line_at(builder.span().start);
+        let start = builder.span().start;
+        let locate = |error: PolicyError| error.with_line(line_at(start));
         let builder = builder.into_inner();
         let table = format!("[[builder]] {:?}", builder.name);
 
         let read_key_file = |path: &str| -> Result<String, String> {
             pem::decode_key_file(&read_file(path)?).map_err(|why| format!("`{path}` is not PEM: {why}"))
         };
-        builders.push(builder.parse(&table, read_key_file).map_err(|error| error.with_line(line))?);
-        builder::check_builders_are_distinct(&builders).map_err(|error| error.with_line(line))?;
+        let builder = builder.parse(&table, read_key_file).map_err(locate)?;
+        distinct.add(&table, &builder).map_err(locate)?;
+        builders.push(builder);
     }
     Ok(builders)
 }
@@ -162,10 +200,10 @@ fn parse_trust_tables(
 ) -> Result<BTreeMap<String, TrustRule>, PolicyError> {
     let mut trusts = BTreeMap::new();
     for (name, trust) in tables {
-        let line = line_at(trust.span().start);
+        let start = trust.span().start;
+        let locate = |error: PolicyError| error.with_line(line_at(start));
         let table = format!("[trust.{name}]");
-        let trust =
-            trust.into_inner().parse(&table, &mut read_file).map_err(|error| error.with_line(line))?;
+        let trust = trust.into_inner().parse(&table, &mut read_file).map_err(locate)?;
         trusts.insert(name, trust);
     }
     Ok(trusts)
@@ -179,13 +217,13 @@ fn parse_image_tables(
 ) -> Result<Vec<ImageRule>, PolicyError> {
     let mut images: Vec<ImageRule> = Vec::new();
     for image in tables {
-        let line = line_at(image.span().start);
+        let start = image.span().start;
+        let locate = |error: PolicyError| error.with_line(line_at(start));
         let image = image.into_inner();
         let table = format!("[[image]] {:?}", image.repository);
-        let image = image.parse(&table, builders, &images).map_err(|error| error.with_line(line))?;
+        let image = image.parse(&table, builders, &images).map_err(locate)?;
 
-        shared_repository::check_no_overlap(&table, &images, &image)
-            .map_err(|error| error.with_line(line))?;
+        shared_repository::check_no_overlap(&table, &images, &image).map_err(locate)?;
         if image.needs_verified_time()
             && let Some(untimed_builder) =
                 builders.iter().find(|builder| has_no_verified_time(trusts, builder))
@@ -195,7 +233,7 @@ fn parse_image_tables(
                  `transparency = \"none\"`, where no time is verified",
                 untimed_builder.name
             );
-            return Err(table_error(&table, problem).with_line(line));
+            return Err(locate(table_error(&table, problem)));
         }
 
         images.push(image);
@@ -209,15 +247,17 @@ fn parse_waiver_tables(
     tables: Vec<Spanned<RawWaiver>>,
     line_at: impl Fn(usize) -> Option<usize>,
 ) -> Result<Vec<Waiver>, PolicyError> {
-    let mut waivers: Vec<Waiver> = Vec::new();
+    let mut waivers = Vec::new();
+    let mut statements = BTreeSet::new();
     for waiver in tables {
-        let line = line_at(waiver.span().start);
+        let start = waiver.span().start;
+        let locate = |error: PolicyError| error.with_line(line_at(start));
         let RawWaiver { statement, reason, until } = waiver.into_inner();
         let table = format!("[[waive]] {statement}");
 
-        check_name(&table, "reason", &reason).map_err(|error| error.with_line(line))?;
-        if waivers.iter().any(|other| other.statement == statement) {
-            return Err(table_error(&table, "the statement is waived twice").with_line(line));
+        check_name(&table, "reason", &reason).map_err(locate)?;
+        if !statements.insert(statement) {
+            return Err(locate(table_error(&table, "the statement is waived twice")));
         }
 
         waivers.push(Waiver { statement, reason, until: until.0 });
@@ -235,16 +275,17 @@ fn parse_anchor_tables(
     let mut release_logs: Vec<ReleaseLogRule> = Vec::new();
     let mut contracts = Vec::new();
     for anchor in tables {
-        let line = line_at(anchor.span().start);
+        let start = anchor.span().start;
+        let locate = |error: PolicyError| error.with_line(line_at(start));
         let anchor = anchor.into_inner();
         let table = format!("[[anchor]] {:?}", anchor.name());
-        let anchor = anchor.parse(&table, &mut read_file).map_err(|error| error.with_line(line))?;
+        let anchor = anchor.parse(&table, &mut read_file).map_err(locate)?;
 
         let scope = match &anchor {
             anchor::ParsedAnchor::Log(anchor) => &anchor.images,
             anchor::ParsedAnchor::Contract(contract) => &contract.images,
         };
-        let refuse = |problem: String| Err(table_error(&table, problem).with_line(line));
+        let refuse = |problem: String| Err(locate(table_error(&table, problem)));
         if let Some(unused) = scope.find_unused_pattern(images) {
             return refuse(format!("images: the policy has no `[[image]]` for `{unused}`"));
         }
@@ -308,7 +349,8 @@ fn keep_used_trusts(
         }
     }
 
-    trusts.retain(|name, _| builders.iter().any(|builder| builder.trust == *name));
+    let used: BTreeSet<&String> = builders.iter().map(|builder| &builder.trust).collect();
+    trusts.retain(|name, _| used.contains(name));
     Ok(trusts)
 }
 
@@ -347,6 +389,29 @@ mod tests {
             "c.pub" => Ok(sample_pem(3).into_bytes()),
             _ => Err("no such file".to_owned()),
         })
+    }
+
+    #[test]
+    fn the_listed_files_are_those_that_are_read() {
+        let text = format!(
+            "{}[[builder]]\nname = 'c'\noperator = 'C'\nkeys = [{{ key = '''{}''' }}, {{ key = '4.pub' }}]\n\
+             [[builder]]\nname = 'd'\noperator = 'D'\nkey = '5.pub'\n\
+             [trust.one]\ntrusted_root = 'one.json'\n[trust.public]\ntuf = 'staging'\n\
+             [trust.two]\ntuf = 'https://tuf.test'\ntuf_root = 'two.json'\n\
+             [[anchor]]\nlog = 'log.txt'\nmax_age = '1d'\n",
+            sample_policy_text(),
+            sample_pem(3)
+        );
+        let document = PolicyDocument::parse(&text).unwrap();
+        let listed: Vec<String> = document.list_named_files().map(str::to_owned).collect();
+        assert_eq!(listed, ["4.pub", "5.pub", "one.json", "two.json", "log.txt"]);
+
+        let mut read = Vec::new();
+        let _ = document.load(&mut |path| {
+            read.push(path.to_owned());
+            Ok(path.strip_suffix(".pub").map_or_default(|n| sample_pem(n.parse().unwrap())).into_bytes())
+        });
+        assert_eq!(read, listed);
     }
 
     #[test]

@@ -35,6 +35,10 @@ pub(super) struct RawTrust {
 }
 
 impl RawTrust {
+    pub(super) fn root_file(&self) -> Option<&str> {
+        self.trusted_root.as_deref().or(self.tuf_root.as_deref())
+    }
+
     /// `read_file` returns the content of a file that the policy names.
     pub(super) fn parse(
         self,
