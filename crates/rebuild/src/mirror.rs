@@ -13,7 +13,7 @@ use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::CommitHash;
 use ring::digest::{Context, SHA256};
-use tokio::sync::OnceCell;
+use tokio::sync::{Mutex, OnceCell};
 
 use crate::checkout::{CheckoutCompletion, CheckoutParts, MissingSubmodules, WorkingTree};
 use crate::git::{
@@ -72,6 +72,8 @@ pub struct GitMirror {
     own_copy: Option<PathBuf>,
     /// The source's answer to the question for its `HEAD`.
     listed_head: OnceCell<String>,
+    /// For each branch that was asked for, the refs whose commits it contains.
+    merged_refs: Mutex<BTreeMap<String, BTreeSet<String>>>,
     pub refs: BTreeSet<GitRef>,
     /// The tags that were created or moved since the last fetch.
     pub new_tags: Vec<String>,
@@ -115,6 +117,7 @@ impl GitMirror {
             named_host,
             own_copy: None,
             listed_head: OnceCell::new(),
+            merged_refs: Mutex::default(),
             refs,
             new_tags,
         })
@@ -135,6 +138,31 @@ impl GitMirror {
                 "let its `HEAD` name a branch. Or name the branches with `--on-branch`, and the policy with `--policy`",
             )
         })
+    }
+
+    /// The first branch by its short name that `is_allowed` accepts, and that contains the commit of `git_ref`. Git is asked once
+    /// for each such branch, because anyone who can push can add refs.
+    pub(crate) async fn find_containing_branch(
+        &self,
+        git_ref: &GitRef,
+        is_allowed: impl Fn(&str) -> bool,
+    ) -> Result<Option<&str>, Error> {
+        let branches =
+            self.refs.iter().filter_map(|branch| Some((branch.name.strip_prefix("refs/heads/")?, branch)));
+        let allowed: BTreeMap<&str, &GitRef> = branches.filter(|(name, _)| is_allowed(name)).collect();
+
+        let mut merged_refs = self.merged_refs.lock().await;
+        for (name, branch) in allowed {
+            if !merged_refs.contains_key(name) {
+                let list = ["for-each-ref", "--format=%(refname)", "--merged", branch.commit.as_str()];
+                let lines = read_git_text(self.git_command().args(list)).await?;
+                merged_refs.insert(name.to_owned(), lines.lines().map(str::to_owned).collect());
+            }
+            if merged_refs.get(name).is_some_and(|merged| merged.contains(&git_ref.name)) {
+                return Ok(Some(name));
+            }
+        }
+        Ok(None)
     }
 
     /// The files of a branch, as a source of the policy.
@@ -180,6 +208,7 @@ impl GitMirror {
                 named_host: None,
                 own_copy,
                 listed_head: OnceCell::new(),
+                merged_refs: Mutex::default(),
                 refs,
                 new_tags: Vec::new(),
             },

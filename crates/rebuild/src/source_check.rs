@@ -4,7 +4,6 @@ use quorate_types::error::Error;
 use quorate_verify::branch_pattern::{BranchPattern, StarReach};
 use quorate_verify::policy::Glob;
 
-use crate::git::read_git_text;
 use crate::job::RebuildJob;
 use crate::mirror::{GitMirror, GitRef};
 use crate::signer_keys::SignerKeys;
@@ -112,17 +111,16 @@ async fn find_branch(
     git_ref: &GitRef,
     patterns: &[BranchPattern],
 ) -> Result<Result<String, String>, Error> {
-    let commit = git_ref.commit.as_str();
-    let list = ["for-each-ref", "--format=%(refname:lstrip=2)", "--contains", commit, "refs/heads"];
-    let branches = read_git_text(source.mirror.git_command().args(list)).await?;
-    let find =
-        |reach| branches.lines().find(|name| patterns.iter().any(|pattern| pattern.matches(name, reach)));
-    if let Some(branch) = find(StarReach::of_source(source.uri)) {
+    let find = async |reach| {
+        let is_allowed = |name: &str| patterns.iter().any(|pattern| pattern.matches(name, reach));
+        source.mirror.find_containing_branch(git_ref, is_allowed).await
+    };
+    if let Some(branch) = find(StarReach::of_source(source.uri)).await? {
         return Ok(Ok(branch.to_owned()));
     }
 
     let patterns: Vec<String> = patterns.iter().map(ToString::to_string).collect();
-    let advice = find(StarReach::AcrossSlashes).map(|deeper| {
+    let advice = find(StarReach::AcrossSlashes).await?.map(|deeper| {
         format!(
             "; `*` does not match the slash in {deeper:.100}: if the forge protects such branches, write `**`"
         )
