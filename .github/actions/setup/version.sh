@@ -6,7 +6,7 @@
 
 # region version
 # A test keeps this equal to the version in Cargo.toml.
-needed_version=0.16.0
+needed_version=0.17.0
 # Succeeds if a version is `needed_version` or later. A pre-release such as 1.0.0-rc.1 is earlier than 1.0.0.
 is_recent_version() {
     local found needed part
