@@ -20,7 +20,7 @@ declare -rA GROUP_TOOLS=(
     [peers]="golang npm docker-registry olareg zot distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
         nix $NEWER_NIX nix2container nix2container-data musl-gcc bwrap just mandoc runc newuidmap vault
-        rekor-v1 trillian tar-entries redis-server softhsm2-util pkcs11-tool"
+        rekor-v1 trillian tar-entries redis-server softhsm2-util pkcs11-tool script"
     [forge]="golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
         buildkit runc bwrap newuidmap mount nix $NEWER_NIX skopeo cosign git-lfs rsync zip unzip wget ssh-keygen buildx nix2container
         nix2container-data rekor-server timestamp-server"

@@ -23,7 +23,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS, VOTE_OPTIONS};
 use super::option_files::format_path;
 use super::policy_args::PolicySourceArgs;
-use super::policy_request::PolicyUse;
+use super::policy_loader::PolicyNeed;
 use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, require_secure_url};
 use super::timeouts;
@@ -147,14 +147,21 @@ struct LogKeyArgs {
 impl CliCommand for AnchorArgs {
     const HELP: &[HelpPage] = &[
         HelpPage::new("anchor key", &["log", "file"]).hide_options(&[NETWORK_OPTIONS]),
-        HelpPage::new("anchor submit", &["images", "keys", "policy"]),
-        HelpPage::new("anchor renew", &["keys", "policy"]).hide_options(&[VOTE_OPTIONS]),
-        HelpPage::new("anchor status", &["policy"]).hide_options(&[VOTE_OPTIONS]),
-        HelpPage::new("anchor proof", &["image", "policy"]).hide_options(&[VOTE_OPTIONS]),
+        HelpPage::new("anchor submit", &["images", "keys", "policy"]).with_policy(PolicyNeed::Publish),
+        HelpPage::new("anchor renew", &["keys", "policy"])
+            .with_policy(PolicyNeed::Report)
+            .hide_options(&[VOTE_OPTIONS]),
+        HelpPage::new("anchor status", &["policy"])
+            .with_policy(PolicyNeed::Report)
+            .hide_options(&[VOTE_OPTIONS]),
+        HelpPage::new("anchor proof", &["image", "policy"])
+            .with_policy(PolicyNeed::Report)
+            .hide_options(&[VOTE_OPTIONS]),
         #[cfg(feature = "anchor-evm")]
-        HelpPage::new("anchor transaction", &["image", "policy"]),
+        HelpPage::new("anchor transaction", &["image", "policy"]).with_policy(PolicyNeed::Report),
         #[cfg(feature = "anchor-evm")]
         HelpPage::new("anchor contract", &["quorum", "policy"])
+            .with_policy(PolicyNeed::Report)
             .hide_options(&[NETWORK_OPTIONS, VOTE_OPTIONS]),
     ];
 
@@ -173,7 +180,7 @@ impl CliCommand for AnchorArgs {
                 submit_images(images, signer, rules, session).await
             }
             AnchorSubcommand::Renew { signer, rules } => {
-                let policy = rules.load_current_policy(PolicyUse::Other, session).await?;
+                let policy = rules.to_request(PolicyNeed::Report).load(session).await?.files.policy;
                 let registry = open_log_registry(session, &policy, Access::Push)?;
                 registry.announce_registries(&policy, []);
 
@@ -186,13 +193,13 @@ impl CliCommand for AnchorArgs {
                 Ok(CommandOutput::success(renewed).with_notes(notes))
             }
             AnchorSubcommand::Status { rules } => {
-                let policy = rules.load_current_policy(PolicyUse::Other, session).await?;
+                let policy = rules.to_request(PolicyNeed::Report).load(session).await?.files.policy;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
                 registry.announce_registries(&policy, []);
                 Ok(CommandOutput::success(fetch_release_log_status(&registry, &policy).await?))
             }
             AnchorSubcommand::Proof { image, rules } => {
-                let policy = rules.load_current_policy(PolicyUse::Other, session).await?;
+                let policy = rules.to_request(PolicyNeed::Report).load(session).await?.files.policy;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
                 registry.announce_access(&image.repository, Access::Pull)?;
                 Ok(CommandOutput::success(report::InclusionProofReport(
@@ -204,9 +211,10 @@ impl CliCommand for AnchorArgs {
                 build_vote_transactions(image, rules, session).await
             }
             #[cfg(feature = "anchor-evm")]
-            AnchorSubcommand::Contract { quorum, rules } => {
-                build_contract_creation(*quorum, &rules.load_current_policy(PolicyUse::Other, session).await?)
-            }
+            AnchorSubcommand::Contract { quorum, rules } => build_contract_creation(
+                *quorum,
+                &rules.to_request(PolicyNeed::Report).load(session).await?.files.policy,
+            ),
         }
     }
 }
@@ -218,14 +226,15 @@ async fn submit_images(
     rules: &PolicySourceArgs,
     session: &CommandSession,
 ) -> Result<CommandOutput, Error> {
-    let policy = rules.load_current_policy(PolicyUse::SubmitToLog, session).await?;
-    let registry = open_log_registry(session, &policy, Access::Push)?;
+    let loaded = rules.to_request(PolicyNeed::Publish).load(session).await?;
+    let policy = loaded.policy();
+    let registry = open_log_registry(session, policy, Access::Push)?;
     for image in images {
         registry.announce_access(&image.repository, Access::Push)?;
     }
 
     let votes_from = rules.announce_vote_repositories(&registry)?;
-    let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+    let trusts = rules.trust.load_policy_trusts(policy, &loaded.source, &registry, session).await?;
 
     let submit_image = async |image: &Reference| {
         let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
@@ -233,7 +242,7 @@ async fn submit_images(
         // Each image has its own time limit.
         let registry = registry.with_deadline(session.timeout_or(timeouts::RELEASE_LOG_SECONDS));
         let (verdict, submitted) =
-            submit_to_release_logs(&registry, &policy, &trusts, (image, &votes_from), &keys).await?;
+            submit_to_release_logs(&registry, policy, &trusts, (image, &votes_from), &keys).await?;
         to_refusal_error(&verdict).map_or(Ok(submitted.logged_releases), Err)
     };
 
@@ -265,7 +274,8 @@ async fn build_vote_transactions(
     rules: &PolicySourceArgs,
     session: &CommandSession,
 ) -> Result<CommandOutput, Error> {
-    let policy = rules.load_current_policy(PolicyUse::Other, session).await?;
+    let loaded = rules.to_request(PolicyNeed::Report).load(session).await?;
+    let policy = loaded.policy();
     if policy.contracts_for(&image.repository).is_empty() {
         return Err(Error::invalid_request("the policy has no contract for this image")
             .hint_policy_change("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
@@ -274,11 +284,11 @@ async fn build_vote_transactions(
     let registry = session.patient_registry_client(timeouts::RELEASE_LOG_SECONDS)?;
     registry.announce_access(&image.repository, Access::Push)?;
     let votes_from = rules.announce_vote_repositories(&registry)?;
-    let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+    let trusts = rules.trust.load_policy_trusts(policy, &loaded.source, &registry, session).await?;
 
     let image_and_vote_sources = (image, &votes_from[..]);
     let (verdict, calls) =
-        crate::ops::contract_votes::build_contract_calls(&registry, &policy, &trusts, image_and_vote_sources)
+        crate::ops::contract_votes::build_contract_calls(&registry, policy, &trusts, image_and_vote_sources)
             .await?;
 
     let calls: Vec<CallJson> = calls

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -40,10 +41,10 @@ use super::cluster_policies::{
     announce_cluster_registries, print_project_warnings, read_cluster_file, refuse_login_without_host,
 };
 use super::command::{CliCommand, CommandOutput, RunSettings};
-use super::help::{HelpPage, POLICY_REQUIRED_HELP};
+use super::help::HelpPage;
 use super::option_files::format_path;
 use super::policy_args::ApprovalArgs;
-use super::policy_request::PolicyUse;
+use super::policy_loader::{PolicyNeed, PolicyRequest, SelectedSource};
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
@@ -148,7 +149,7 @@ struct ParsedManifestFile {
 impl CliCommand for AuditArgs {
     const HELP: &[HelpPage] =
         &[HelpPage::new("audit", &["files", "policy", "cluster", "exempt", "pin", "namespace"])
-            .with_policy_help(POLICY_REQUIRED_HELP)];
+            .with_policy(PolicyNeed::Audit)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -159,8 +160,12 @@ impl CliCommand for AuditArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let cluster_file = Box::pin(self.read_cluster_file(session)).await?;
-        let policies = Box::pin(self.read_policies(cluster_file.as_ref(), session)).await?;
+        let request = self.approval.rules.to_request(PolicyNeed::Audit);
+        let cluster_file = read_cluster_file(self.cluster.as_deref())?;
+        let source = request.select_source(session).await?;
+        let cluster_file = cluster_file.map(|file| locate_projects(file, &source));
+        let policies =
+            Box::pin(self.read_policies(&request, &source, cluster_file.as_ref(), session)).await?;
 
         let left_out = BTreeSet::from_iter(flatten_lists(&self.leave_out));
         for name in &left_out {
@@ -200,7 +205,8 @@ impl CliCommand for AuditArgs {
             );
         }
 
-        let audit = Box::pin(self.judge_workloads(session, &policies, workloads, pods.as_ref())).await?;
+        let audit =
+            Box::pin(self.judge_workloads(session, &policies, &source, workloads, pods.as_ref())).await?;
         let audit = AuditResult { unchecked, ..audit };
 
         let format_for_image = |command, repository: &Repository| {
@@ -241,36 +247,35 @@ impl CliCommand for AuditArgs {
     }
 }
 
-impl AuditArgs {
-    /// The check of a pull request has a copy of the cluster file outside its checkout. No commit has a folder beside that
-    /// copy, so projects then come from the current folder, like the default policy.
-    async fn read_cluster_file(&self, session: &CommandSession) -> Result<Option<ClusterFile>, Error> {
-        let Some(mut file) = read_cluster_file(self.cluster.as_deref())? else { return Ok(None) };
-        let selected = self.approval.rules.policy_ref.select_source(&|| (), session).await?;
-        if selected.source.commit_files().is_some_and(|commit| !commit.is_in_checkout(&file.path)) {
-            file.use_current_folder();
-        }
-        Ok(Some(file))
+/// The check of a pull request has a copy of the cluster file outside its checkout. No commit has a folder beside that copy, so
+/// projects then come from the current folder, like the default policy.
+fn locate_projects(mut file: ClusterFile, source: &SelectedSource) -> ClusterFile {
+    if source.place.commit_files().is_some_and(|commit| !commit.is_in_checkout(&file.path)) {
+        file.use_current_folder();
     }
+    file
+}
 
+impl AuditArgs {
     /// The trusted roots and vote repositories of a single policy follow the options, and are not in the result.
     async fn read_policies(
         &self,
+        request: &PolicyRequest<'_>,
+        source: &Arc<SelectedSource>,
         file: Option<&ClusterFile>,
         session: &CommandSession,
     ) -> Result<ClusterPolicies, Error> {
         let rules = &self.approval.rules;
         let Some(projects) = rules.find_projects(file, session)? else {
-            let policy = rules.load_given_policy(PolicyUse::Other, session).await?;
+            let policy = request.load_from(source.clone(), session).await?.files.policy;
             let cluster = file.map(|file| file.parse_for(&policy)).transpose()?;
             return Ok(
                 PolicySettings { policy, cluster, trust_sources: Vec::new(), votes_from: Vec::new() }.into()
             );
         };
 
-        let selected = rules.policy_ref.select_source(&|| (), session).await?;
-        let policies = match selected.source.commit_files() {
-            Some(commit) => projects.read_from_commit(&selected, commit, session).await?,
+        let policies = match source.place.commit_files() {
+            Some(commit) => projects.read_from_commit(request, source, commit, session).await?,
             None => projects.read_from_disk(None, session)?,
         };
         print_project_warnings(&policies, session);
@@ -386,6 +391,7 @@ impl AuditArgs {
         &self,
         session: &CommandSession,
         policies: &ClusterPolicies,
+        source: &SelectedSource,
         workloads: Vec<Workload>,
         pods: Option<&ClusterPods>,
     ) -> Result<AuditResult, Error> {
@@ -407,8 +413,12 @@ impl AuditArgs {
             if let Some(warning) = announce_cluster_registries(&single, &registry) {
                 session.warn(&warning);
             }
-            let trusts =
-                self.approval.rules.trust.load_policy_trusts(&single.policy, &registry, session).await?;
+            let trusts = self
+                .approval
+                .rules
+                .trust
+                .load_policy_trusts(&single.policy, source, &registry, session)
+                .await?;
             TrustedPolicy::new(&single, Ok(trusts)).into()
         } else {
             refuse_login_without_host(&registry)?;

@@ -25,12 +25,12 @@ const SHORT_COMMIT_CHARS: usize = 12;
 pub(super) struct BuildArgs {
     /// Name of the builder in the policy [default: for `attest`, the owner of the key]
     #[arg(long, value_name = "ID", env = "QUORATE_BUILDER")]
-    pub(super) builder: Option<String>,
+    builder: Option<String>,
     /// Platform of the build, such as `amd64` [default: of the built image]
     ///
     /// For several platforms, put `PLATFORM=` before the values of `--result` and similar options.
     #[arg(long = "platform", value_name = "PLATFORM", value_parser = NixSystem::from_any_name, env = "QUORATE_BUILD_PLATFORM")]
-    pub(super) system: Option<NixSystem>,
+    system: Option<NixSystem>,
     /// Commit of the build [default: of the CI job and the checkout]
     ///
     /// The default needs a checkout without changes, at the commit of the CI job. The option also overrides the tag of
@@ -120,35 +120,34 @@ impl BuildArgs {
             may_infer: !given.no_infer,
         }
     }
+}
 
-    /// Prints one line with the values of `builds` that these options do not state. `found_policy` is the policy in the current
-    /// folder, if that is used.
-    pub(super) fn print_derived_values(
-        &self,
-        builds: &[BuildPredicate],
-        found_policy: Option<&Path>,
-        printer: Printer,
-    ) {
-        let Some(build) = builds.first() else { return };
-        let stated_systems = self.to_stated_build().list_systems();
-        let systems =
-            builds.iter().map(|build| build.system).filter(|system| !stated_systems.contains(system));
-        let platforms: Vec<String> = systems.map(|system| system.platform().to_string()).collect();
-        let commit = build.commit.to_string();
+/// Prints one line with the values of `builds` that the options do not state. `found_policy` is the policy in the current
+/// folder, if that is used.
+pub(super) fn print_derived_values(
+    stated: &StatedBuild,
+    builds: &[BuildPredicate],
+    found_policy: Option<&Path>,
+    printer: Printer,
+) {
+    let Some(build) = builds.first() else { return };
+    let stated_systems = stated.list_systems();
+    let systems = builds.iter().map(|build| build.system).filter(|system| !stated_systems.contains(system));
+    let platforms: Vec<String> = systems.map(|system| system.platform().to_string()).collect();
+    let commit = build.commit.to_string();
 
-        let values = [
-            ("policy", found_policy.map(format_path)),
-            ("builder", self.builder.is_none().then(|| build.builder.clone())),
-            ("platform", (!platforms.is_empty()).then(|| platforms.join(" and "))),
-            ("commit", self.commit.is_none().then(|| commit.chars().take(SHORT_COMMIT_CHARS).collect())),
-            ("ref", build.git_ref.clone().filter(|_| build.git_ref != self.git_ref)),
-            ("source", build.source_uri.clone().filter(|_| self.source_uri.is_none())),
-            ("sequence", self.sequence.is_none().then(|| build.sequence.to_string())),
-        ];
-        let derived: Vec<String> =
-            values.into_iter().filter_map(|(name, value)| Some(format!("{name} {}", value?))).collect();
-        if !derived.is_empty() {
-            printer.print_note(&format!("using {}", to_printable_line(&derived.join(", "))));
-        }
+    let values = [
+        ("policy", found_policy.map(format_path)),
+        ("builder", stated.builder.is_none().then(|| build.builder.clone())),
+        ("platform", (!platforms.is_empty()).then(|| platforms.join(" and "))),
+        ("commit", stated.origin.commit.is_none().then(|| commit.chars().take(SHORT_COMMIT_CHARS).collect())),
+        ("ref", build.git_ref.clone().filter(|_| build.git_ref != stated.origin.git_ref)),
+        ("source", build.source_uri.clone().filter(|_| stated.origin.source_uri.is_none())),
+        ("sequence", stated.origin.sequence.is_none().then(|| build.sequence.to_string())),
+    ];
+    let derived: Vec<String> =
+        values.into_iter().filter_map(|(name, value)| Some(format!("{name} {}", value?))).collect();
+    if !derived.is_empty() {
+        printer.print_note(&format!("using {}", to_printable_line(&derived.join(", "))));
     }
 }

@@ -14,7 +14,7 @@ use quorate_types::error::Error;
 use quorate_verify::policy::ImageRule;
 
 use super::policy_args::{PolicyFileArgs, PolicySourceArgs};
-use super::selected_source::SelectedSource;
+use super::policy_loader::{PolicyNeed, PolicyRequest, SelectedSource};
 use super::session::CommandSession;
 use super::value_parsers::{ValueOrAny, flatten_lists};
 
@@ -88,6 +88,7 @@ impl<'a> ProjectsFile<'a> {
     /// Reads all projects from a commit. No file on the disk replaces one that the commit lacks (invariant 9).
     pub(super) async fn read_from_commit(
         &self,
+        request: &PolicyRequest<'_>,
         selected: &SelectedSource,
         commit: CommitFiles<'_>,
         session: &CommandSession,
@@ -101,7 +102,8 @@ impl<'a> ProjectsFile<'a> {
 
         let projects = self.cluster.projects().as_slice().iter();
         let paths: Vec<_> = projects.map(|project| self.file.locate(&project.policy_path())).collect();
-        Box::pin(selected.warn_of_doubts(&paths, session)).await;
+        let read: Vec<_> = policies.values().map(|settings| &settings.policy).collect();
+        request.check_commit(selected, &read, &paths, session).await?;
         selected
             .announce(&format!("the policies in `{}`", self.file.locate("projects").display()), session)
             .await?;
@@ -149,7 +151,7 @@ impl PolicyFileArgs {
             return self.check_pinned_projects(projects.read_from_disk(None, session)?);
         }
 
-        let policy = self.read_given_file(session)?;
+        let policy = self.to_request(PolicyNeed::Webhook).load_file(session)?;
         let settings = PolicySettings {
             cluster: file.map(|file| file.parse_for(&policy)).transpose()?,
             trust_sources: self.trust.list_trust_sources(&policy, session)?,

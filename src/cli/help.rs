@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use clap::builder::styling::Styles;
 use clap::{Arg, Command, Id};
 
+use super::policy_loader::PolicyNeed;
 use super::timeouts;
 use super::value_parsers::NO_REQUIREMENT;
 
@@ -19,9 +20,6 @@ pub(super) const CI_JOB_OPTIONS: &[&str] = &["ci", "timeout"];
 /// Options that only matter to a command that verifies votes.
 pub(super) const VOTE_OPTIONS: &[&str] =
     &["trust", "trusted_root", "tuf_url", "tuf_root", "offline", "votes_from"];
-
-/// The help of `--policy` for a command that never reads the policy in the current folder.
-pub(super) const POLICY_REQUIRED_HELP: &str = "Policy file (required)";
 
 /// The heading of the options for Fulcio, Rekor and the timestamp authority.
 pub(super) const SIGNING_HEADING: &str = "Signing services [default: of the trusted instance]";
@@ -67,12 +65,12 @@ pub(super) struct HelpPage {
     /// The options that `--help` lists last, under their own heading.
     rare_options: &'static [&'static str],
     hidden_options: &'static [&'static [&'static str]],
-    policy_help: Option<&'static str>,
+    policy_need: Option<PolicyNeed>,
 }
 
 impl HelpPage {
     pub(super) const fn new(path: &'static str, main_arguments: &'static [&'static str]) -> Self {
-        Self { path, main_arguments, rare_options: &[], hidden_options: &[], policy_help: None }
+        Self { path, main_arguments, rare_options: &[], hidden_options: &[], policy_need: None }
     }
 
     pub(super) const fn with_rare_options(self, rare_options: &'static [&'static str]) -> Self {
@@ -84,9 +82,9 @@ impl HelpPage {
         Self { hidden_options, ..self }
     }
 
-    /// Replaces the help of `--policy`.
-    pub(super) const fn with_policy_help(self, help: &'static str) -> Self {
-        Self { policy_help: Some(help), ..self }
+    /// Completes the help of `--policy` with the default of this need.
+    pub(super) const fn with_policy(self, need: PolicyNeed) -> Self {
+        Self { policy_need: Some(need), ..self }
     }
 }
 
@@ -148,8 +146,11 @@ fn apply_help_page(
     let mut command = command
         .mut_args(|arg| set_help_visibility(arg, page.main_arguments, is_short))
         .after_long_help(examples);
-    if let Some(help) = page.policy_help {
-        command = command.mut_arg("policy", |arg| arg.help(help));
+    if let Some(need) = page.policy_need {
+        // `mut_arg` would make the option the last one.
+        command = command.mut_args(|arg| {
+            if arg.get_id() == "policy" { append_to_first_line(arg, &need.describe_default()) } else { arg }
+        });
     }
     for id in page.rare_options {
         command = command.mut_arg(id, |arg| arg.help_heading(RARE_HEADING));
@@ -172,6 +173,13 @@ fn apply_help_page(
     }
 
     command.after_help(format!("{example}`quorate {path} --help` shows all options."))
+}
+
+fn append_to_first_line(arg: Arg, end: &str) -> Arg {
+    let line = arg.get_help().map_or_default(ToString::to_string);
+    let long_help =
+        arg.get_long_help().map(|text| text.to_string().replacen(&line, &format!("{line}{end}"), 1));
+    long_help.into_iter().fold(arg.help(line + end), Arg::long_help)
 }
 
 /// An argument, which `-h` shows if it is in the list.

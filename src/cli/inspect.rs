@@ -10,7 +10,8 @@ use quorate_types::oci::Reference;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::policy_ref::PolicyRefArg;
+use super::policy_args::PolicyRefArg;
+use super::policy_loader::PolicyNeed;
 use super::session::CommandSession;
 use super::timeouts;
 use super::trust::TrustArgs;
@@ -38,20 +39,25 @@ pub(super) struct InspectArgs {
 }
 
 impl CliCommand for InspectArgs {
-    const HELP: &[HelpPage] = &[HelpPage::new("inspect", &["image", "policy"])];
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("inspect", &["image", "policy"]).with_policy(PolicyNeed::Inspect)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(timeouts::CHECK_SECONDS) }
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.policy_ref.read_named_policy(self.policy.as_deref(), session).await?;
-        let is_verified = policy.is_some();
+        let request = self.policy_ref.to_request(PolicyNeed::Inspect, self.policy.as_deref());
+        let loaded = request.load_if_present(Err, session).await?;
+        let is_verified = loaded.is_some();
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
-        let trusts = match &policy {
-            Some(policy) => Some(self.trust.load_policy_trusts(policy, &registry, session).await?),
+        let trusts = match &loaded {
+            Some(loaded) => Some(
+                self.trust.load_policy_trusts(loaded.policy(), &loaded.source, &registry, session).await?,
+            ),
             None => None,
         };
+        let policy = loaded.map(|loaded| loaded.files.policy);
 
         registry.announce_access(&self.image.repository, Access::Pull)?;
         let inspected =

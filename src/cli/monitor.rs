@@ -21,6 +21,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::option_files::{format_path, read_option_text};
 use super::policy_args::PolicySourceArgs;
+use super::policy_loader::{LoadedPolicy, PolicyNeed};
 use super::service::{RunResult, ServiceArgs};
 use super::session::CommandSession;
 use super::signing::require_secure_url;
@@ -86,7 +87,8 @@ fn parse_log_url(text: &str) -> Result<(String, Url), String> {
 }
 
 impl CliCommand for MonitorArgs {
-    const HELP: &[HelpPage] = &[HelpPage::new("monitor", &["policy", "state", "every", "first"])];
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("monitor", &["policy", "state", "every", "first"]).with_policy(PolicyNeed::Review)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         let time_limit = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::MONITOR_SECONDS));
@@ -95,8 +97,9 @@ impl CliCommand for MonitorArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        if self.service.every.is_some() && self.rules.policy_ref.is_given() {
-            let option = if self.rules.policy_ref.fetch_policy { "--fetch-policy" } else { "--policy-ref" };
+        let policy = self.rules.to_request(PolicyNeed::Review);
+        if self.service.every.is_some() && policy.names_git() {
+            let option = if policy.fetch { "--fetch-policy" } else { "--policy-ref" };
             return Err(Error::invalid_request(format!("`{option}` and `--every` cannot be combined"))
                 .hint("`monitor` fetches no later commits, so give it a file with `--policy FILE`"));
         }
@@ -122,10 +125,16 @@ impl MonitorArgs {
                 .hint("use a shorter `--settle`"));
         }
 
-        let policy = self.rules.load_given_or_local_policy(session).await?;
+        let LoadedPolicy { files: read, source, .. } =
+            self.rules.to_request(PolicyNeed::Review).load(session).await?;
+        let policy = read.policy;
         let registry = session.registry_client(timeouts::MONITOR_SECONDS)?;
-        let trusts =
-            self.rules.trust.with_default_instance().load_policy_trusts(&policy, &registry, session).await?;
+        let trusts = self
+            .rules
+            .trust
+            .with_default_instance()
+            .load_policy_trusts(&policy, &source, &registry, session)
+            .await?;
         let (logs, _) = trusts.monitored_logs();
         if logs.is_empty() {
             return Err(Error::invalid_request(

@@ -35,6 +35,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, VOTE_OPTIONS};
 use super::option_files::read_option_file;
 use super::policy_args::PolicyFileArgs;
+use super::policy_loader::{DEFAULT_POLICY, PolicyNeed, PolicyRequest, SelectedSource};
 use super::session::CommandSession;
 use super::timeouts;
 use super::trust::TrustArgs;
@@ -119,8 +120,10 @@ struct NodeCheckArgs {
 
 impl CliCommand for NodeArgs {
     const HELP: &[HelpPage] = &[
-        HelpPage::new("node verify", &["image", "folder"]),
-        HelpPage::new("node check", &["config", "folder"]).hide_options(&[VOTE_OPTIONS]),
+        HelpPage::new("node verify", &["image", "folder"]).with_policy(PolicyNeed::Node),
+        HelpPage::new("node check", &["config", "folder"])
+            .with_policy(PolicyNeed::Node)
+            .hide_options(&[VOTE_OPTIONS]),
     ];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
@@ -147,8 +150,9 @@ impl NodeSettingsArgs {
         file: Option<&ClusterFile>,
         session: &CommandSession,
     ) -> Result<PolicySettings, Error> {
-        let path = self.rules.policy.clone().unwrap_or_else(|| self.folder.join("quorate.toml"));
-        let policy = self.rules.read_pinned_policy(&path, session)?;
+        let path = self.rules.policy.clone().unwrap_or_else(|| self.folder.join(DEFAULT_POLICY));
+        let policy = PolicyRequest { path: Some(&path), ..self.rules.to_request(PolicyNeed::Node) }
+            .load_file(session)?;
         let cluster = file.map(|file| file.parse_for(&policy)).transpose()?;
         Ok(PolicySettings { policy, cluster, trust_sources: Vec::new(), votes_from: Vec::new() })
     }
@@ -402,7 +406,9 @@ impl NodeVerifyArgs {
             let trusts = settings.load_trusts(&trust.root_loader(&root_client), session).await;
             (trusts.map_err(|error| settings.to_root_error(error))?, settings.votes_from)
         } else {
-            let trusts = trust.load_policy_trusts(&settings.policy, &root_client, session).await?;
+            let trusts = trust
+                .load_policy_trusts(&settings.policy, SelectedSource::on_disk(), &root_client, session)
+                .await?;
             let votes_from = self.settings.rules.announce_vote_repositories(&registry)?;
             if let Some(warning) = announce_cluster_registries(&settings, &registry) {
                 syslog::send_syslog_warning(&self.log, &warning);

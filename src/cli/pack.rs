@@ -21,7 +21,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::option_files::format_path;
 use super::policy_args::ApprovalArgs;
-use super::policy_request::PolicyUse;
+use super::policy_loader::PolicyNeed;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{parse_image_name, parse_page_url};
@@ -63,16 +63,16 @@ pub(super) struct PackArgs {
 }
 
 impl CliCommand for PackArgs {
-    const HELP: &[HelpPage] = &[HelpPage::new("pack", &["image", "policy", "out", "attach", "page"])];
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("pack", &["image", "policy", "out", "attach", "page"]).with_policy(PolicyNeed::Pack)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(timeouts::CHECK_SECONDS) }
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let rules = &self.approval.rules;
-        let source = rules.load_policy_files(&rules.to_request(PolicyUse::Pack), session).await?;
-        let policy = &source.policy;
+        let loaded = self.approval.rules.to_request(PolicyNeed::Pack).load(session).await?;
+        let policy = loaded.policy();
         let template = self.page.as_deref().map(read_empty_page).transpose()?;
 
         let access = if self.attach { Access::Push } else { Access::Pull };
@@ -92,14 +92,14 @@ impl CliCommand for PackArgs {
             attach: self.attach,
         };
         let trust = &self.approval.rules.trust;
-        let (trusts, roots) = trust.load_trusts_and_roots(policy, &registry, session).await?;
+        let (trusts, roots) = trust.load_trusts_and_roots(policy, &loaded.source, &registry, session).await?;
 
         let mut notes = Vec::new();
         let write_bundle = |bundle: &[u8]| match (&self.out, template) {
             (None, _) => Ok(()),
             (Some(path), None) => write_pack_output("offline bundle", path, bundle),
             (Some(path), Some(template)) => {
-                let page = template.fill(&self.build_page_data(&source, bundle, roots)?);
+                let page = template.fill(&self.build_page_data(&loaded.files, bundle, roots)?);
                 notes.push(format!(
                     "the release page `{}` has the digest\n{}",
                     format_path(path),

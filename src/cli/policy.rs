@@ -29,7 +29,8 @@ use super::first_policy::{read_builders, render_valid_policy};
 use super::help::{HelpPage, NETWORK_OPTIONS};
 use super::new_policy_hint::format_new_policy_commands;
 use super::option_files::{format_path, read_public_key};
-use super::policy_ref::PolicyRefArg;
+use super::policy_args::PolicyRefArg;
+use super::policy_loader::{DEFAULT_POLICY, PolicyNeed, read_policy_file};
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{
@@ -209,7 +210,8 @@ impl CliCommand for PolicyArgs {
             PolicySubcommand::New(options) => options.create_policy(session).await,
             PolicySubcommand::Check { file, policy, policy_ref, image, cluster, strict } => {
                 let file = select_policy_file(file.as_deref(), policy.as_deref())?;
-                let policy = policy_ref.read_policy(file, session).await?;
+                let policy =
+                    policy_ref.to_request(PolicyNeed::Review, Some(file)).load(session).await?.files.policy;
                 check_policy(policy, file, image.as_ref(), cluster.as_deref(), *strict, session)
             }
             PolicySubcommand::Withdraw { image, reason } => {
@@ -329,7 +331,7 @@ fn select_policy_file<'a>(argument: Option<&'a Path>, option: Option<&'a Path>) 
             .hint("leave one of them out"));
     }
 
-    Ok(option.or(argument).unwrap_or(Path::new("quorate.toml")))
+    Ok(option.or(argument).unwrap_or(Path::new(DEFAULT_POLICY)))
 }
 
 /// The error for a policy that does not load with a further builder. If it loads without, the builder is at fault.
@@ -340,7 +342,7 @@ fn explain_refused_builder(error: Error, policy: &Path, session: &CommandSession
             "name the policy with `--policy FILE`, or create it with all its builders:\n{commands}"
         ));
     }
-    if let Err(own_error) = session.read_policy(policy) {
+    if let Err(own_error) = read_policy_file(policy, session) {
         return own_error;
     }
 

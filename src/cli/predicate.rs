@@ -4,7 +4,7 @@ use clap::Args;
 use quorate_report::predicate::PredicateReport;
 use quorate_types::error::Error;
 
-use super::build_args::BuildArgs;
+use super::build_args::{BuildArgs, print_derived_values};
 use super::command::{CliCommand, CommandOutput};
 use super::help::HelpPage;
 use super::session::CommandSession;
@@ -32,7 +32,7 @@ impl CliCommand for PredicateArgs {
         let inputs =
             VoteInputs::read(registry, self.build.to_stated_build(), None, VotedRelease::default()).await?;
         let builds = inputs.resolve_builds(registry, session).await?;
-        self.build.print_derived_values(&builds, None, session.printer);
+        print_derived_values(&self.build.to_stated_build(), &builds, None, session.printer);
 
         let [build] = &builds[..] else {
             return Err(Error::invalid_request("only the build of one platform is allowed here"));

@@ -17,7 +17,7 @@ use quorate_verify::policy::{Policy, VerdictPurpose};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::policy_args::PolicySourceArgs;
-use super::policy_request::PolicyUse;
+use super::policy_loader::PolicyNeed;
 use super::promote::acknowledge_interrupt;
 use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
@@ -94,7 +94,8 @@ pub(super) struct PublishArgs {
 impl CliCommand for PublishArgs {
     const HELP: &[HelpPage] =
         &[HelpPage::new("publish", &["build", "to", "source", "policy", "all", "dry_run"])
-            .with_rare_options(&["wait", "no_attachments", "verifier_id"])];
+            .with_rare_options(&["wait", "no_attachments", "verifier_id"])
+            .with_policy(PolicyNeed::Publish)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         // Each step has a time limit, and the number of steps is not known yet.
@@ -107,13 +108,12 @@ impl CliCommand for PublishArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.rules.load_current_policy(PolicyUse::Publish, session).await?;
-        let selected = session.policy_source();
-        let branch =
-            selected.as_ref().and_then(|selected| selected.source.as_fetched()).map(FollowedBranch::new);
-        self.check_repositories(&policy)?;
-        self.check_quorum(&policy)?;
-        let sources = self.list_sources(&policy)?;
+        let loaded = self.rules.to_request(PolicyNeed::Publish).load(session).await?;
+        let policy = loaded.policy();
+        let branch = loaded.source.place.as_fetched().map(FollowedBranch::new);
+        self.check_repositories(policy)?;
+        self.check_quorum(policy)?;
+        let sources = self.list_sources(policy)?;
 
         let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
         registry.announce_access(&self.build, Access::Pull)?;
@@ -121,14 +121,14 @@ impl CliCommand for PublishArgs {
         let votes_from = self.rules.announce_vote_repositories(&registry)?;
 
         let services =
-            self.records.load_services(&self.rules, &policy, &self.signing, &registry, session).await?;
-        let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
-        let log_keys = self.records.load_log_keys(None, &policy, &self.to, session)?;
-        let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+            self.records.load_services(&loaded, &self.rules.trust, &self.signing, &registry, session).await?;
+        let record_signer = self.records.prepare_signer(services.as_ref(), policy)?;
+        let log_keys = self.records.load_log_keys(None, policy, &self.to, session)?;
+        let trusts = self.rules.trust.load_policy_trusts(policy, &loaded.source, &registry, session).await?;
 
         let request = PublishRequest {
             registry: &registry,
-            policy: &policy,
+            policy,
             trusts: &trusts,
             followed_branch: branch.as_ref(),
             build: &self.build,

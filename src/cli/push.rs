@@ -18,14 +18,12 @@ use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::Policy;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
-use super::folder_policy::read_folder_policy;
 use super::help::HelpPage;
-use super::policy_ref::PolicyRefArg;
+use super::policy_args::PolicyRefArg;
+use super::policy_loader::{LoadedPolicy, PolicyNeed};
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists, normalize_image_name};
-use crate::ops::assemble::options::FOLDER_POLICY_NOTE;
-use crate::ops::broken_policy::BrokenPolicy;
 use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
 
 /// Push the image of a build, without a daemon
@@ -97,7 +95,7 @@ pub(super) struct PushArgs {
     /// Folder that contains `/nix/store`
     #[arg(long, value_name = "DIR", default_value = "/", env = "QUORATE_STORE_ROOT")]
     store_root: PathBuf,
-    /// Policy file. Its release tags are refused [default: quorate.toml]
+    /// Policy file. Its release tags are refused
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -159,15 +157,17 @@ impl CliCommand for PushArgs {
                 "no_reuse",
                 "store_root",
                 "descriptor",
-            ])];
+            ])
+            .with_policy(PolicyNeed::Candidate)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let (policy, broken_policy) = match self.read_policy(session).await?.transpose() {
-            Ok(policy) => (policy, None),
+        let request = self.policy_ref.to_request(PolicyNeed::Candidate, self.policy.as_deref());
+        let (policy, broken_policy) = match request.load_or_read_text(session).await? {
+            Ok(loaded) => (loaded.map(|loaded| self.announce_policy(loaded, session)), None),
             Err(broken) => (None, Some(broken)),
         };
         let request = PushRequest {
@@ -238,22 +238,12 @@ impl CliCommand for PushArgs {
 }
 
 impl PushArgs {
-    /// The policy that the options name, or else the policy in the current folder.
-    async fn read_policy(
-        &self,
-        session: &CommandSession,
-    ) -> Result<Option<Result<Policy, BrokenPolicy>>, Error> {
-        if let Some(named) = self.policy_ref.read_named_policy(self.policy.as_deref(), session).await? {
-            return Ok(Some(Ok(named)));
+    /// A policy without a rule for the targets has no effect, so it gets no note.
+    fn announce_policy(&self, loaded: LoadedPolicy, session: &CommandSession) -> Policy {
+        if self.targets.iter().any(|(repository, _)| loaded.policy().find_image_rule(repository).is_some()) {
+            loaded.note_default_file(session);
         }
-
-        let found = read_folder_policy(session)?;
-        if let Some(Ok(policy)) = &found
-            && self.targets.iter().any(|(repository, _)| !policy.rules_for_repository(repository).is_empty())
-        {
-            session.print_note(FOLDER_POLICY_NOTE);
-        }
-        Ok(found)
+        loaded.files.policy
     }
 
     /// Each repository once, with its tags.

@@ -12,10 +12,11 @@ use quorate_verify::attestation::{SigstoreTrust, VerifierId};
 use quorate_verify::policy::Policy;
 
 use super::anchor::{check_log_keys, load_log_keys};
-use super::policy_args::PolicySourceArgs;
+use super::policy_loader::LoadedPolicy;
 use super::session::CommandSession;
 use super::signer_setup::SignerSetup;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
+use super::trust::TrustArgs;
 use super::value_parsers::{SeparatedList, flatten_lists, parse_key_sources};
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::{RecordSigner, check_signer_is_not_builder};
@@ -64,14 +65,14 @@ impl ReleaseRecordArgs {
     /// `None` without `--record`.
     pub(super) async fn load_services(
         &self,
-        rules: &PolicySourceArgs,
-        policy: &Policy,
+        loaded: &LoadedPolicy,
+        trust: &TrustArgs,
         signing: &SigningArgs,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<Option<RecordServices>, Error> {
         let mut services = None;
-        self.renew_services(&mut services, rules, policy, signing, registry, session).await?;
+        self.renew_services(&mut services, loaded, trust, signing, registry, session).await?;
         Ok(services)
     }
 
@@ -79,8 +80,8 @@ impl ReleaseRecordArgs {
     pub(super) async fn renew_services(
         &self,
         services: &mut Option<RecordServices>,
-        rules: &PolicySourceArgs,
-        policy: &Policy,
+        loaded: &LoadedPolicy,
+        trust: &TrustArgs,
         signing: &SigningArgs,
         registry: &Registry,
         session: &CommandSession,
@@ -91,9 +92,10 @@ impl ReleaseRecordArgs {
 
         let setup = SignerSetup {
             signing,
-            trust: &rules.trust,
-            policy: Some(policy),
-            policy_path: rules.policy_path(),
+            trust,
+            policy: Some(loaded.policy()),
+            policy_path: &loaded.path,
+            source: &loaded.source,
             is_policy_unreviewed: false,
             only_public_source: false,
         };

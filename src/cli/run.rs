@@ -59,7 +59,6 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         typed,
         repository,
         held_warnings,
-        policy_source: Mutex::default(),
         variable_check,
     };
     let mut outputs = ReportOutputs::new(&session, ci);

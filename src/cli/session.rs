@@ -1,6 +1,6 @@
 //! The options of every command, and the session that a command runs in.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -11,27 +11,16 @@ use quorate_clients::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use quorate_clients::registry::{Access, Registry};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::style::TextStyle;
-use quorate_report::style::quote_for_shell;
-use quorate_system::files::PolicyWithFiles;
+use quorate_system::ci;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::messages::{MessageLevel, Messages};
-use quorate_system::policy_source::PolicySource;
 use quorate_system::sync::lock;
-use quorate_system::{ci, files};
 use quorate_terminal::{ColorChoice, Printer, is_interactive};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
-use quorate_types::text::to_printable_line;
-use quorate_verify::policy::Policy;
-use quorate_verify::policy::advice::list_load_warnings;
 
-use super::new_policy_hint::format_new_policy_commands;
-use super::option_files::format_path;
-use super::policy_url::refuse_policy_url;
-use super::selected_source::SelectedSource;
 use super::typed_command::TypedCommand;
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration};
-use super::variables::is_variable_set;
 
 /// Options of every command.
 #[derive(Args)]
@@ -101,8 +90,6 @@ pub(super) struct CommandSession {
     pub(super) repository: Option<Repository>,
     /// The warnings that will follow the report. With `None`, each warning is printed at once.
     pub(super) held_warnings: Mutex<Option<Vec<String>>>,
-    /// The source of the policy, once the run has selected it.
-    pub(super) policy_source: Mutex<Option<Arc<SelectedSource>>>,
     /// An error if the former variable of an option has a value.
     pub(super) variable_check: Result<(), Error>,
 }
@@ -142,65 +129,9 @@ impl CommandSession {
         lock(&self.held_warnings).take().unwrap_or_default()
     }
 
-    pub(super) fn policy_source(&self) -> Option<Arc<SelectedSource>> {
-        lock(&self.policy_source).clone()
-    }
-
-    /// From now on, the run reads its policy and its trusted root from this source.
-    pub(super) fn use_policy_source(&self, source: PolicySource) -> Arc<SelectedSource> {
-        lock(&self.policy_source).insert(Arc::new(SelectedSource::new(source))).clone()
-    }
-
-    pub(super) fn has_policy_of_commit(&self) -> bool {
-        self.policy_source().is_some_and(|selected| selected.source.commit_files().is_some())
-    }
-
     /// A command for a hint, with the user's options for the connection and the policy.
     pub(super) fn format_command(&self, command: PrintedCommand) -> String {
         self.typed.to_user_options().format(command)
-    }
-
-    /// Reads a policy from the disk, and prints its warnings.
-    pub(super) fn read_policy(&self, path: &Path) -> Result<Policy, Error> {
-        Ok(self.read_policy_with_files(path)?.policy)
-    }
-
-    /// Like [`Self::read_policy`], with the bytes of its files.
-    pub(super) fn read_policy_with_files(&self, path: &Path) -> Result<PolicyWithFiles, Error> {
-        refuse_policy_url(path, &self.typed)?;
-
-        if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
-            let error = Error::invalid_request(format!("the policy `{}` is empty", path.display()));
-            return Err(error.hint(self.advise_on_empty_policy(path)));
-        }
-
-        let read = files::read_policy_with_files(path)?;
-        self.print_policy_warnings(&read.policy);
-        Ok(read)
-    }
-
-    pub(super) fn print_policy_warnings(&self, policy: &Policy) {
-        for warning in list_load_warnings(policy) {
-            self.warn(&to_printable_line(&warning));
-        }
-    }
-
-    /// `>` empties a file: after a download or a `policy new` that fails, or if it was typed instead of `>>`.
-    fn advise_on_empty_policy(&self, path: &Path) -> String {
-        let file = quote_for_shell(&format_path(path));
-        let restore = format!(
-            "`>` has overwritten a policy, restore it with `git restore {file}`, and add lines with `>>`"
-        );
-
-        // People who only check an image name its policy, and need no keys.
-        if is_variable_set("QUORATE_POLICY") || !self.typed.list_values(&["--policy"]).is_empty() {
-            return format!(
-                "if you have downloaded it, download the raw file again, with `curl -fsSL`. If {restore}. `quorate policy new` \
-                 prints a first policy"
-            );
-        }
-        let commands = format_new_policy_commands(Some(path), self.repository.as_ref());
-        format!("if {restore}. For a first policy:\n{commands}")
     }
 
     /// The hosts of `--plain-http`.

@@ -12,6 +12,7 @@ use quorate_verify::attestation::SigstoreTrust;
 use quorate_verify::policy::{Policy, TransparencyLevel, TrustRule};
 
 use super::option_files::format_path;
+use super::policy_loader::SelectedSource;
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::trust::TrustArgs;
@@ -26,6 +27,7 @@ pub(super) struct SignerSetup<'a> {
     pub(super) policy: Option<&'a Policy>,
     /// The path of the policy, on the disk or in its commit.
     pub(super) policy_path: &'a Path,
+    pub(super) source: &'a SelectedSource,
     /// Whether the signer's owner has not reviewed the policy, so that only options choose the services (invariant 57).
     pub(super) is_policy_unreviewed: bool,
     /// The value of `--only-public-source`.
@@ -49,7 +51,7 @@ impl SignerSetup<'_> {
                 check_is_default_level(required)?;
             }
             self.check_required_services(rule, required, is_keyless)?;
-            self.compare_with_policy_on_disk(find_rule, required, session)?;
+            self.compare_with_policy_on_disk(find_rule, required)?;
         }
 
         let (rule, required) = match (self.is_policy_unreviewed, self.signing.has_explicit_services()) {
@@ -70,7 +72,7 @@ impl SignerSetup<'_> {
 
         let trust = self.trust.for_signing_under(rule);
         let (trust, services) =
-            trust.load_trust_and_services(self.signing, required, registry, session).await?;
+            trust.load_trust_and_services(self.signing, required, self.source, registry, session).await?;
         if is_keyless && !is_built_in && services.is_public() {
             self.check_private_repository(registry, session).await?;
         }
@@ -113,10 +115,9 @@ impl SignerSetup<'_> {
         &self,
         find_rule: impl Fn(&Policy) -> Option<&TrustRule>,
         required: TransparencyLevel,
-        session: &CommandSession,
     ) -> Result<(), Error> {
         // A pipe would block the read.
-        if !required.has_log() || !session.has_policy_of_commit() || !self.policy_path.is_file() {
+        if !required.has_log() || !self.source.is_commit() || !self.policy_path.is_file() {
             return Ok(());
         }
         // An old checkout may have a file that is no longer valid. The policy of the commit then decides.

@@ -27,7 +27,7 @@ use super::help::HelpPage;
 use super::option_files::format_path;
 use super::policy_args::PolicySourceArgs;
 use super::policy_commit::{PolicyCommit, find_other_policy_commit};
-use super::policy_request::PolicyUse;
+use super::policy_loader::{LoadedPolicy, PolicyNeed, read_policy_file};
 use super::scheduled_job::ScheduledJobArgs;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
@@ -64,7 +64,8 @@ pub(super) struct StatusArgs {
 }
 
 impl CliCommand for StatusArgs {
-    const HELP: &[HelpPage] = &[HelpPage::new("status", &["repositories", "policy", "all", "new_policy"])];
+    const HELP: &[HelpPage] = &[HelpPage::new("status", &["repositories", "policy", "all", "new_policy"])
+        .with_policy(PolicyNeed::Report)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -75,20 +76,22 @@ impl CliCommand for StatusArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let purpose = if self.new_policy.is_some() { PolicyUse::Preview } else { PolicyUse::Other };
-        let policy = self.rules.load_current_policy(purpose, session).await?;
-        let new_policy = self.new_policy.as_deref().map(|path| session.read_policy(path)).transpose()?;
-        let policies: Vec<&Policy> = std::iter::once(&policy).chain(&new_policy).collect();
+        let need = if self.new_policy.is_some() { PolicyNeed::Preview } else { PolicyNeed::Report };
+        let loaded = self.rules.to_request(need).load(session).await?;
+        let policy = loaded.policy();
+        let new_files = self.new_policy.as_deref().map(|path| read_policy_file(path, session)).transpose()?;
+        let new_policy = new_files.map(|read| read.policy);
+        let policies: Vec<&Policy> = std::iter::once(policy).chain(&new_policy).collect();
         let repositories = self.select_repositories(&policies, session)?;
         let job = self.job.read_job_options()?;
 
         let registry = session.registry_client(timeouts::AUDIT_SECONDS)?;
         let votes_from = self.rules.announce_vote_repositories(&registry)?;
-        let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+        let trusts = self.rules.trust.load_policy_trusts(policy, &loaded.source, &registry, session).await?;
         let new_trusts = match &new_policy {
-            Some(new_policy) => {
-                Some(self.rules.trust.load_policy_trusts(new_policy, &registry, session).await?)
-            }
+            Some(new_policy) => Some(
+                self.rules.trust.load_policy_trusts(new_policy, &loaded.source, &registry, session).await?,
+            ),
             None => None,
         };
 
@@ -102,7 +105,7 @@ impl CliCommand for StatusArgs {
                 .with_shared_checks(checks)
         };
         let run = StatusRun {
-            context: to_context(&policy, &trusts, &checks),
+            context: to_context(policy, &trusts, &checks),
             new_context: (new_policy.as_ref().zip(new_trusts.as_ref()))
                 .map(|(policy, trusts)| to_context(policy, trusts, &new_checks)),
             reads_all: self.all || new_policy.is_some(),
@@ -122,16 +125,16 @@ impl CliCommand for StatusArgs {
         };
         let error = find_lost_approvals(&report)
             .or_else(|| find_failed_read(&report, run.reads_all))
-            .or_else(|| new_policy.as_ref().and_then(|_| self.find_unjudged_releases(&report, &policy)));
+            .or_else(|| new_policy.as_ref().and_then(|_| self.find_unjudged_releases(&report, policy)));
         let warnings =
-            [self.describe_preview_of_itself(&policy, session).await, describe_ended_disputes(&report)];
+            [self.describe_preview_of_itself(&loaded, session).await, describe_ended_disputes(&report)];
         for warning in warnings.into_iter().flatten() {
             session.warn(&warning);
         }
         let notes = if run.job.is_some() {
             describe_pull_limits(&report)
         } else {
-            describe_waivers_without_row(&report, &policy)
+            describe_waivers_without_row(&report, policy)
         };
         Ok(CommandOutput::new(report, error).with_notes(notes))
     }
@@ -205,17 +208,21 @@ impl StatusArgs {
     }
 
     /// The warning if both policies are one file. That happens easily, because `--policy` has a default.
-    async fn describe_preview_of_itself(&self, policy: &Policy, session: &CommandSession) -> Option<String> {
+    async fn describe_preview_of_itself(
+        &self,
+        loaded: &LoadedPolicy,
+        session: &CommandSession,
+    ) -> Option<String> {
         const PROBLEM: &str =
             "the preview has compared nothing, because `--policy` and `--new-policy` are the same file";
 
         let new = self.new_policy.as_deref()?;
-        let current = self.rules.policy_path();
-        if session.has_policy_of_commit() || current.canonicalize().ok()? != new.canonicalize().ok()? {
+        let current = &loaded.path;
+        if loaded.source.is_commit() || current.canonicalize().ok()? != new.canonicalize().ok()? {
             return None;
         }
 
-        let earlier = match Box::pin(find_other_policy_commit(current, policy.digest())).await {
+        let earlier = match Box::pin(find_other_policy_commit(current, loaded.policy().digest())).await {
             PolicyCommit::Found(commit) => commit,
             PolicyCommit::NotFound => {
                 return Some(format!(

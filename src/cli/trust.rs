@@ -16,6 +16,7 @@ use quorate_verify::attestation::{LogOperators, NamedTrusts, SigstoreTrust, Tran
 use quorate_verify::policy::{Policy, TransparencyLevel, TrustRule, TrustedRootSource};
 use url::Url;
 
+use super::policy_loader::SelectedSource;
 use super::session::CommandSession;
 use super::signing::{SigningArgs, require_secure_url};
 use crate::Verifier;
@@ -134,10 +135,15 @@ impl TrustArgs {
         files::read_file(self.trusted_root.as_deref()?).ok().map(|bytes| Digest::of(&bytes))
     }
 
-    async fn resolve_trust_source(&self, session: &CommandSession) -> Result<TrustedRootLocation, Error> {
+    /// The file of an option comes from the source of the policy (invariant 9).
+    async fn resolve_trust_source(
+        &self,
+        source: &SelectedSource,
+        session: &CommandSession,
+    ) -> Result<TrustedRootLocation, Error> {
         let path = self.trusted_root.as_ref().or(self.tuf_root.as_ref());
-        let committed = match path.zip(session.policy_source()) {
-            Some((path, source)) => source.read_root(path, session).await?,
+        let committed = match path {
+            Some(path) => source.read_root(path, session).await?,
             None => None,
         };
         self.locate_root(committed, session)
@@ -170,11 +176,12 @@ impl TrustArgs {
     async fn resolve_trust_sources(
         &self,
         policy: &Policy,
+        source: &SelectedSource,
         session: &CommandSession,
     ) -> Result<Vec<TrustedRootLocation>, Error> {
         let is_needed = policy.trusts().values().any(|rule| matches!(rule.source, TrustedRootSource::Given));
         let given = if is_needed && self.names_root() {
-            Some(self.resolve_trust_source(session).await?)
+            Some(self.resolve_trust_source(source, session).await?)
         } else {
             None
         };
@@ -195,10 +202,11 @@ impl TrustArgs {
     pub(super) async fn load_verifier(
         &self,
         policy: Policy,
+        source: &SelectedSource,
         registry: Registry,
         session: &CommandSession,
     ) -> Result<Verifier, Error> {
-        let sources = self.resolve_trust_sources(&policy, session).await?;
+        let sources = self.resolve_trust_sources(&policy, source, session).await?;
         let loader = self.root_loader(&registry);
         Verifier::load_with_client(registry, policy, &loader, &sources, session).await
     }
@@ -207,20 +215,22 @@ impl TrustArgs {
     pub(super) async fn load_policy_trusts(
         &self,
         policy: &Policy,
+        source: &SelectedSource,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<NamedTrusts, Error> {
-        Ok(self.load_trusts_and_roots(policy, registry, session).await?.0)
+        Ok(self.load_trusts_and_roots(policy, source, registry, session).await?.0)
     }
 
     /// Every trust of the policy, and the JSON of the trusted root of each trust.
     pub(super) async fn load_trusts_and_roots(
         &self,
         policy: &Policy,
+        source: &SelectedSource,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<(NamedTrusts, TrustedRootFiles), Error> {
-        let sources = self.resolve_trust_sources(policy, session).await?;
+        let sources = self.resolve_trust_sources(policy, source, session).await?;
         load_policy_trusts(&self.root_loader(registry), policy, &sources, session).await
     }
 
@@ -228,15 +238,16 @@ impl TrustArgs {
     pub(super) async fn load_trust(
         &self,
         level: TransparencyLevel,
+        source: &SelectedSource,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<SigstoreTrust, Error> {
-        let source = match level {
+        let location = match level {
             TransparencyLevel::None => TrustedRootLocation::empty(),
-            _ => self.resolve_trust_source(session).await?,
+            _ => self.resolve_trust_source(source, session).await?,
         };
         self.root_loader(registry)
-            .load_trust(&source, to_requirement(level), &LogOperators::default(), session)
+            .load_trust(&location, to_requirement(level), &LogOperators::default(), session)
             .await
     }
 
@@ -246,13 +257,14 @@ impl TrustArgs {
         &self,
         signing: &SigningArgs,
         required: TransparencyLevel,
+        source: &SelectedSource,
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<(SigstoreTrust, SigningServices), Error> {
         let chosen = signing.choose_level(required);
         if chosen == Some(TransparencyLevel::None) {
             return Ok((
-                self.load_trust(TransparencyLevel::None, registry, session).await?,
+                self.load_trust(TransparencyLevel::None, source, registry, session).await?,
                 SigningServices::NONE,
             ));
         }
@@ -262,7 +274,7 @@ impl TrustArgs {
         let roots = self.root_loader(registry);
         let roots = if only_v2 { roots.with_only_rekor_v2() } else { roots };
         let files = roots
-            .load_files(&self.resolve_trust_source(session).await?, uses_published_services, session)
+            .load_files(&self.resolve_trust_source(source, session).await?, uses_published_services, session)
             .await?;
 
         let published = files.signing_config.as_deref();

@@ -20,9 +20,9 @@ use quorate_verify::policy::requested_quorum::advise_on_lower_environment;
 use quorate_verify::policy::{Policy, Verdict, VerdictOutcome, VerdictPurpose};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
-use super::help::{HelpPage, POLICY_REQUIRED_HELP};
+use super::help::HelpPage;
 use super::policy_args::ApprovalArgs;
-use super::policy_request::PolicyUse;
+use super::policy_loader::{LoadedPolicy, PolicyNeed};
 use super::pushed_tags::MissingIndex;
 use super::session::CommandSession;
 use super::timeouts;
@@ -101,7 +101,7 @@ impl CliCommand for VerifyArgs {
         "verify",
         &["images", "policy", "fetch_policy", "votes_from", "expect_commit", "report"],
     )
-    .with_policy_help(POLICY_REQUIRED_HELP)];
+    .with_policy(PolicyNeed::Verify)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         let media_type = if self.images.len() > 1 { report::LIST_MEDIA_TYPE } else { report::MEDIA_TYPE };
@@ -114,7 +114,8 @@ impl CliCommand for VerifyArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.approval.rules.load_given_policy(PolicyUse::Verify, session).await?;
+        let LoadedPolicy { files: read, source: policy_source, .. } =
+            self.approval.rules.to_request(PolicyNeed::Verify).load(session).await?;
         let source = self.select_source()?;
         let bundles = files::read_bundle_files(&flatten_lists(&self.votes))?;
 
@@ -130,7 +131,7 @@ impl CliCommand for VerifyArgs {
             // Files are checked without a network.
             self.approval.rules.trust.to_offline()
         };
-        let verifier = trust.load_verifier(policy, registry.clone(), session).await?;
+        let verifier = trust.load_verifier(read.policy, &policy_source, registry.clone(), session).await?;
 
         let build_request =
             |image| self.build_request(image, verifier.policy(), &source, &votes_from, &bundles);

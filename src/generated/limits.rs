@@ -16,7 +16,14 @@ pub(super) fn update_page(page: &str) -> String {
         ("`push`, `attest`, and commands that copy images", format_timeout(timeouts::TRANSFER_SECONDS)),
         ("`audit`, `status`", format_timeout(timeouts::AUDIT_SECONDS)),
         ("`anchor`", format_timeout(timeouts::RELEASE_LOG_SECONDS)),
-        ("`rebuild`", format_timeout(timeouts::TRANSFER_SECONDS) + " for each vote"),
+        (
+            "`rebuild`",
+            format!(
+                "{} for each vote, {} for each fetch",
+                format_timeout(timeouts::TRANSFER_SECONDS),
+                format_timeout(timeouts::SOURCE_FETCH_SECONDS)
+            ),
+        ),
         ("`monitor`", format_timeout(timeouts::MONITOR_SECONDS) + "; with `--every`, none"),
         ("`node`", format_timeout(timeouts::NODE_SECONDS)),
         ("`webhook`", "none".to_owned()),

@@ -12,7 +12,7 @@ use crate::source_code::{is_rust, is_test_module, root};
 const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
     ("src/ops", &["crate::cli"]),
     ("src/cli/help.rs", &["super::policy_args", "super::signing", "super::trust"]),
-    ("src/cli/selected_source.rs", &["super::session"]),
+    ("src/cli/policy_loader/source.rs", &["cli::session"]),
     ("crates/admission/src/vote_cache", &["crate::log_source"]),
     ("crates/verify/src/attestation", &["crate::policy"]),
     ("crates/verify/src/tlog", &["crate::policy", "crate::release_log", "crate::monitor"]),

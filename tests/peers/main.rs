@@ -61,6 +61,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             builds::nar::trials,
             builds::nix::trials,
             packaging::man_pages::trials,
+            jobs::terminal_login::trials,
             registries::push::trials,
             registries::layer_framings::trials,
             registries::image_spec::trials,

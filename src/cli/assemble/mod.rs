@@ -2,6 +2,8 @@
 
 mod hints;
 mod order;
+mod settings;
+mod steps;
 
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -9,39 +11,26 @@ use std::str::FromStr;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
-use quorate_clients::registry::Access;
 use quorate_image::place::{ImageSelector, LAYOUT_SCHEME, LayoutReference};
-use quorate_image::release::{AssemblyRefusal, ImageFaultCode};
 use quorate_image::{ImageLocation, ImageStore};
-use quorate_report::assemble::{self as report, AssembleOutcome, AssembleReport, AssembledIndex};
-use quorate_report::{describe_planned_version_tag, describe_unapproved_version_tag, to_pretty_json};
-use quorate_system::files;
-use quorate_types::error::{Error, ErrorKind};
+use quorate_report::assemble as report;
+use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
-use quorate_types::oci::{NixSystem, Platform, Reference, Tag, TagOrDigest, media_type};
+use quorate_types::oci::{NixSystem, Platform, Reference, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
-use quorate_verify::policy::{ImageRule, Policy};
 
-use self::order::TagArg;
+use self::settings::{AssembleSettings, DIGEST_NOT_ALLOWED, IndexDestination, TagArg};
 use super::command::{CliCommand, CommandOutput, RunSettings};
-use super::folder_policy::read_folder_policy;
 use super::help::HelpPage;
-use super::policy_ref::PolicyRefArg;
+use super::policy_args::PolicyRefArg;
+use super::policy_loader::PolicyNeed;
 use super::session::{CommandSession, OutputFormat};
-use super::timeouts;
 use super::value_parsers::{
     PlatformArg, SeparatedList, flatten_lists, normalize_image_name, parse_image_name,
 };
-use crate::ops::assemble::omitted_platforms::OmittedPlatforms;
+use crate::ops::assemble::IndexType;
 use crate::ops::assemble::options::AssembleOptions;
-use crate::ops::assemble::platform_tags::PlatformImageReplaced;
 use crate::ops::assemble::source_options::{BaseTag, SourceOptions};
-use crate::ops::assemble::{IndexType, assemble_index};
-
-const DIGEST_NOT_ALLOWED: &str = "the images determine the digest of the index; use a repository or a tag";
-
-const AMBIGUOUS_PLATFORMS_HINT: &str = "the policy has several images in this repository, with different platforms: \
-     add `--platform`, such as `--platform linux/amd64`";
 
 /// Combine the images of all platforms into one image index
 ///
@@ -116,7 +105,7 @@ pub(super) struct AssembleArgs {
     /// Accept only images of this commit (label or annotation `org.opencontainers.image.revision`)
     #[arg(long, value_name = "COMMIT", env = "QUORATE_ASSEMBLE_COMMIT")]
     commit: Option<CommitHash>,
-    /// Policy file. Its platforms are required, and its release tags are refused [default: quorate.toml]
+    /// Policy file. Its platforms are required, and its release tags are refused
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -158,16 +147,6 @@ enum IndexTypeArg {
     Oci,
     /// `application/vnd.docker.distribution.manifest.list.v2+json`
     Docker,
-}
-
-#[derive(Clone)]
-struct IndexDestination {
-    store: ImageStore,
-    tag: Option<Tag>,
-    /// Whether the argument names an image by its digest, which is an error.
-    has_digest: bool,
-    /// The argument as it was typed.
-    typed: String,
 }
 
 fn parse_index_destination(typed: &str) -> Result<IndexDestination, String> {
@@ -235,10 +214,6 @@ fn parse_unix_time(text: &str) -> Result<Timestamp, String> {
         .ok_or_else(|| "use seconds since 1970, as `git show -s --format=%ct` prints them".to_owned())
 }
 
-fn have_same_required_platforms(rules: &[&ImageRule]) -> bool {
-    rules.windows(2).all(|pair| matches!(pair, [one, other] if one.required == other.required))
-}
-
 fn parse_base_tag(text: &str) -> Result<BaseTag, ReferenceError> {
     text.parse().map(BaseTag::InTarget).or_else(|_| parse_image_name(text).map(BaseTag::Full))
 }
@@ -248,7 +223,8 @@ impl CliCommand for AssembleArgs {
         "assemble",
         &["target", "sources", "from_tags", "digests", "platforms", "policy", "fetch_policy", "dry_run"],
     )
-    .with_rare_options(&["descriptors", "plan", "index_type", "check_content", "raw", "metadata_file"])];
+    .with_rare_options(&["descriptors", "plan", "index_type", "check_content", "raw", "metadata_file"])
+    .with_policy(PolicyNeed::Candidate)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -264,143 +240,11 @@ impl CliCommand for AssembleArgs {
                 .hint("leave one option out; `-o json` lists every image of the index"));
         }
 
-        let options = self.to_assemble_options();
-        let policy = self.read_policy(&options, session).await?;
-        let rules = match (&policy, options.sources.target_repository()) {
-            (Some(policy), Ok(repository)) => policy.rules_for_repository(repository),
-            _ => Vec::new(),
-        };
-
-        self.check_argument_order(&rules, session)?;
-        let (mut request, mut notes) = match options.build_request(&rules, session) {
-            Ok(built) => built,
-            Err(error) => return Err(self.add_working_command(error, &rules, session).await),
-        };
-
-        let stores = || request.sources.iter().map(|source| source.place.store());
-        // Layers may be large.
-        let reads_layers = self.check_content || stores().any(|store| store != self.target.store);
-        let timeout = if reads_layers { timeouts::TRANSFER_SECONDS } else { timeouts::CHECK_SECONDS };
-        let registry = session.patient_registry_client(timeout)?;
-
-        for store in stores() {
-            if let ImageStore::Repository(repository) = store {
-                registry.announce_access(&repository, Access::Pull)?;
-            }
-        }
-        if let ImageStore::Repository(repository) = &self.target.store {
-            registry.announce_access(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
-        }
-
-        for source in options.sources.find_optional_images(&rules, &registry).await? {
-            notes.push(format!("using `{}` for a platform that the policy allows", source.place));
-            request.sources.push(source);
-        }
-
-        let has_optional_platforms =
-            request.expected.platforms.as_ref().is_some_and(|platforms| !platforms.optional.is_empty());
-        let has_ambiguous_platforms =
-            options.sources.follows_policy() && !have_same_required_platforms(&rules);
-        let mut result = match assemble_index(&registry, request).await {
-            Err(error) if error.kind() == ErrorKind::Request && has_ambiguous_platforms => {
-                return Err(error.hint(AMBIGUOUS_PLATFORMS_HINT));
-            }
-            Err(error) if error.is_not_found() && self.has_suffix_with_dash() => {
-                return Err(
-                    error.hint("`--suffix` adds the dash itself: leave it out, as in `--suffix amd64,arm64`")
-                );
-            }
-            Err(error) if error.is_not_found() => {
-                return Err(self.offer_pushed_images(error, &rules, session).await);
-            }
-            Err(error) if self.would_replace_target(&error) => {
-                return Err(error.hint(self.advise_on_order(&rules, session)));
-            }
-            result => result?,
-        };
-
-        let mut warnings = Vec::new();
-        let error = match &mut result {
-            AssembleOutcome::Assembled(assembled) => {
-                if self.index_type.is_none() && assembled.index.media_type == media_type::DOCKER_INDEX {
-                    notes.push(
-                        "the registry refused an OCI index for Docker images, so this is a Docker manifest \
-                         list (`--index-type docker`)"
-                            .to_owned(),
-                    );
-                }
-                let describe =
-                    if self.dry_run { describe_planned_version_tag } else { describe_unapproved_version_tag };
-                assembled.warnings.extend(assembled.new_versions.iter().map(describe));
-                if let Some(guess) = &assembled.guessed_variant {
-                    assembled.warnings.push(format!(
-                        "{guess}. To choose the variant, list either `arm/v6` or `arm/v7` in `--platform` or the policy"
-                    ));
-                }
-                if has_optional_platforms {
-                    let omitted = OmittedPlatforms::describe(&assembled.index, &rules, options.commit_time);
-                    assembled.warnings.extend(omitted.warnings);
-                    notes.extend(omitted.notes);
-                }
-                warnings = assembled.list_warnings();
-                if self.dry_run { None } else { self.write_output_files(assembled).err() }
-            }
-            AssembleOutcome::Refused(refusal) => Some(self.to_refusal_error(refusal, &rules, session)),
-        };
-
-        let report = AssembleReport {
-            result,
-            prints_raw_index: self.raw,
-            is_written: error.is_none() && !self.dry_run,
-        };
-        Ok(CommandOutput::new(report, error).with_notes(notes).with_warnings(warnings))
+        self.to_settings().assemble(session).await
     }
 }
 
 impl AssembleArgs {
-    /// Whether the error is the refusal to replace the image under the tag of TARGET.
-    fn would_replace_target(&self, error: &Error) -> bool {
-        let replaced = error.find_cause::<PlatformImageReplaced>();
-        replaced.is_some_and(|replaced| self.target.tag.as_ref() == Some(&replaced.tag))
-    }
-
-    fn has_suffix_with_dash(&self) -> bool {
-        flatten_lists(&self.suffixes).iter().any(|TagSuffix(suffix)| suffix.starts_with('-'))
-    }
-
-    /// Whether TARGET is one of the sources, so that each run adds to its index.
-    fn appends_to_target(&self) -> bool {
-        let Some((repository, tag)) =
-            self.to_source_options().target_repository().ok().zip(self.target.tag.clone())
-        else {
-            return false;
-        };
-        self.sources.contains(&ImageLocation::Registry(repository.at_tag(tag)))
-    }
-
-    fn to_refusal_error(
-        &self,
-        refusal: &AssemblyRefusal,
-        rules: &[&ImageRule],
-        session: &CommandSession,
-    ) -> Error {
-        let error = Error::refusal(format!("the images do not fit together ({})", refusal.fault.code()))
-            .caused_by(refusal.detail.clone());
-
-        // The missing image may be the first argument.
-        let may_be_image = self.has_platform_tag_as_target() && !self.sources.is_empty();
-        if refusal.fault == ImageFaultCode::PlatformMissing && may_be_image {
-            return error.hint(self.advise_on_order(rules, session));
-        }
-
-        let is_duplicate =
-            matches!(refusal.fault, ImageFaultCode::DuplicateDigest | ImageFaultCode::DuplicatePlatform);
-        if is_duplicate && self.appends_to_target() {
-            return error.hint("TARGET has this platform already. Instead of TARGET, name the image of each platform as a source");
-        }
-        error.hint(refusal.fault.hint())
-    }
-
     fn to_source_options(&self) -> SourceOptions<'_> {
         SourceOptions {
             target_store: &self.target.store,
@@ -415,12 +259,13 @@ impl AssembleArgs {
         }
     }
 
-    fn to_assemble_options(&self) -> AssembleOptions<'_> {
-        AssembleOptions {
+    fn to_settings(&self) -> AssembleSettings<'_> {
+        let policy = self.policy_ref.to_request(PolicyNeed::Candidate, self.policy.as_deref());
+        let options = AssembleOptions {
             sources: self.to_source_options(),
             further_tags: flatten_lists(&self.tags).into_iter().map(|named| named.tag).collect(),
             use_docker_metadata: self.docker_metadata,
-            is_policy_named: self.policy.is_some() || self.policy_ref.is_given(),
+            is_policy_named: policy.is_named(),
             commit: self.commit.as_ref(),
             commit_time: self.commit_time,
             annotations: &self.annotations,
@@ -430,46 +275,15 @@ impl AssembleArgs {
             }),
             check_content: self.check_content,
             dry_run: self.dry_run,
-        }
-    }
-
-    /// The policy that the options name, or else the policy in the current folder.
-    async fn read_policy(
-        &self,
-        options: &AssembleOptions<'_>,
-        session: &CommandSession,
-    ) -> Result<Option<Policy>, Error> {
-        if options.is_policy_named {
-            return self.policy_ref.read_named_policy(self.policy.as_deref(), session).await;
-        }
-
-        let broken = match read_folder_policy(session)?.transpose() {
-            Ok(policy) => return Ok(policy),
-            Err(broken) if options.needs_policy() => return Err(broken.error),
-            Err(broken) => broken,
         };
-        options.check_tags(&broken)?;
-        session.warn(&broken.to_warning());
-        Ok(None)
-    }
-
-    /// Writes the files of the options, after the index.
-    fn write_output_files(&self, assembled: &AssembledIndex) -> Result<(), Error> {
-        let digest = assembled.index.digest().to_string();
-        let metadata = to_pretty_json(&report::render_buildx_metadata(assembled));
-
-        for (path, text) in [(&self.digest_file, digest), (&self.metadata_file, metadata)] {
-            if let Some(path) = path {
-                files::write_file(path, text.as_bytes()).map_err(|error| {
-                    Error::undecided(format!(
-                        "{} is written, but `{}` cannot be written",
-                        assembled.digest_reference(),
-                        path.display()
-                    ))
-                    .caused_by(error)
-                })?;
-            }
+        AssembleSettings {
+            policy,
+            options,
+            target: &self.target,
+            typed_tags: flatten_lists(&self.tags),
+            prints_raw_index: self.raw,
+            digest_file: self.digest_file.as_deref(),
+            metadata_file: self.metadata_file.as_deref(),
         }
-        Ok(())
     }
 }

@@ -1,53 +1,28 @@
 //! Requests in the form of `docker buildx imagetools create`, which names the index with `--tag`, and lists only images.
 //! `assemble` takes the first of these images as TARGET.
 
-use std::str::FromStr;
-
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_image::ImageStore;
 use quorate_types::error::Error;
-use quorate_types::oci::reference::ReferenceError;
-use quorate_types::oci::{Reference, Repository, Tag, TagOrDigest};
+use quorate_types::oci::Tag;
 use quorate_verify::policy::ImageRule;
 
-use super::{AssembleArgs, DIGEST_NOT_ALLOWED};
+use super::settings::{AssembleSettings, DIGEST_NOT_ALLOWED, TagArg};
 use crate::cli::pushed_tags::to_candidate_tag;
 use crate::cli::session::CommandSession;
 use crate::cli::typed_command::append_command;
-use crate::cli::value_parsers::{flatten_lists, parse_image_name};
 use crate::ops::assemble::platform_tags::list_platforms_in_tag;
 
 const ORDER_ADVICE: &str = "name the index first, and then its images";
 
-/// A value of `--tag`. A whole image name is only read to print the command that works.
-#[derive(Debug, Clone)]
-pub(super) struct TagArg {
-    repository: Option<Repository>,
-    pub(super) tag: Tag,
-}
-
-impl FromStr for TagArg {
-    type Err = ReferenceError;
-
-    fn from_str(text: &str) -> Result<Self, ReferenceError> {
-        match (text.parse(), parse_image_name(text)) {
-            (Ok(tag), _) => Ok(Self { repository: None, tag }),
-            (_, Ok(Reference { repository, target: TagOrDigest::Tag(tag) })) => {
-                Ok(Self { repository: Some(repository), tag })
-            }
-            (Err(error), _) => Err(error),
-        }
-    }
-}
-
-impl AssembleArgs {
+impl AssembleSettings<'_> {
     /// Fails if `--tag` has a repository, or TARGET a digest.
     pub(super) fn check_argument_order(
         &self,
         rules: &[&ImageRule],
         session: &CommandSession,
     ) -> Result<(), Error> {
-        let tags = flatten_lists(&self.tags);
+        let tags = &self.typed_tags;
         let full_name =
             tags.iter().find_map(|named| Some(named.repository.as_ref()?.at_tag(named.tag.clone())));
         let error = match full_name {
@@ -64,7 +39,7 @@ impl AssembleArgs {
             return Err(error.hint(self.advise_on_order(rules, session)));
         }
         // If it is unclear, TARGET is taken for an image, so that the printed command overwrites none.
-        if self.target.tag.is_some() && !self.sources.is_empty() {
+        if self.target.tag.is_some() && !self.options.sources.images.is_empty() {
             return Err(error.hint(format!(
                 "if `{}` is the new index, leave the repository out in `--tag`. Otherwise, {}",
                 self.target.typed,
@@ -89,7 +64,7 @@ impl AssembleArgs {
 
     /// This request with the first `--tag` as TARGET, and with the typed TARGET as its first image.
     fn format_reordered_command(&self, rules: &[&ImageRule], session: &CommandSession) -> Option<String> {
-        let named = flatten_lists(&self.tags);
+        let named = &self.typed_tags;
         let store = match named.first().and_then(|first| first.repository.as_ref()) {
             Some(repository) => ImageStore::from(repository),
             None => self.target.store.clone(),

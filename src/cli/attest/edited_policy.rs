@@ -9,22 +9,24 @@ use quorate_system::files;
 use quorate_system::git;
 use quorate_types::error::Error;
 
-use super::AttestArgs;
+use super::settings::AttestSettings;
 use crate::cli::option_files::format_path;
 use crate::cli::session::CommandSession;
 
 const ADVICE: &str = "only the policy has changed. Do not commit it here, because the vote would state the new commit. Keep the \
     edited policy as a copy outside the checkout, and name the copy with `--policy`, also for `promote`";
 
-impl AttestArgs {
+impl AttestSettings<'_> {
     /// Replaces the hint about a changed checkout, if only the policy has changed.
     pub(super) async fn advise_on_edited_policy(&self, error: Error, session: &CommandSession) -> Error {
         let Some(ChangedFiles(changed)) = error.find_cause() else { return error };
         let Ok(Some(root)) = git::find_checkout_root().await else { return error };
-        let Some(policy) = self.policy.clone().or_else(files::find_default_policy) else { return error };
+        let Some(policy) = self.policy.path.map(Path::to_owned).or_else(files::find_default_policy) else {
+            return error;
+        };
 
         let is_policy = |file: &String| is_same_file(&root.join(file), &policy);
-        if self.policy_ref.is_given() || !matches!(changed.as_slice(), [file] if is_policy(file)) {
+        if self.policy.names_git() || !matches!(changed.as_slice(), [file] if is_policy(file)) {
             return error;
         }
 

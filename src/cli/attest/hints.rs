@@ -14,7 +14,7 @@ use quorate_types::reason::{BuildMismatchCode, Reason};
 use quorate_verify::attestation::AcceptedSigner;
 use quorate_verify::policy::{Builder, Policy, TransparencyLevel};
 
-use super::AttestArgs;
+use super::settings::AttestSettings;
 use crate::cli::new_policy_hint::find_key_file;
 use crate::cli::option_files::format_path;
 use crate::cli::pushed_tags::MissingIndex;
@@ -28,7 +28,7 @@ const FIRST_BUILDER: &str = "ci";
 /// The results for the platforms that `policy new` has by default.
 const FIRST_RESULTS: [&str; 2] = ["result-amd64", "result-arm64"];
 
-impl AttestArgs {
+impl AttestSettings<'_> {
     pub(super) async fn add_working_command(
         &self,
         error: Error,
@@ -36,8 +36,9 @@ impl AttestArgs {
         session: &CommandSession,
     ) -> Error {
         if error.is_not_found() {
-            let for_candidate = |candidate: &Reference| session.typed.with_image(&self.image, candidate, &[]);
-            let missing = MissingIndex { image: &self.image, policy, for_candidate: &for_candidate };
+            let for_candidate =
+                |candidate: &Reference| session.typed.with_image(&self.options.image, candidate, &[]);
+            let missing = MissingIndex { image: &self.options.image, policy, for_candidate: &for_candidate };
             return missing.advise_on_missing_tag(error, session).await;
         }
 
@@ -61,13 +62,13 @@ impl AttestArgs {
 
     /// Whether `--key` cannot sign, or belongs to no builder. A command with this key would fail again.
     async fn has_unusable_key(&self, policy: Option<&Policy>) -> bool {
-        let loaded = self.signing.load_key(self.key.as_ref(), "QUORATE_KEY", &self.key_passphrase_env).await;
+        let loaded = self.signing.load_key(self.key, "QUORATE_KEY", self.passphrase_variable).await;
         let Ok(method) = loaded else { return true };
 
         let key = method.as_ref().and_then(SigningMethod::public_key);
         let is_unlisted =
             policy.zip(key).is_some_and(|(policy, key)| policy.find_builder(&key.clone().into()).is_none());
-        is_unlisted && self.build.builder.is_none()
+        is_unlisted && self.options.build.builder.is_none()
     }
 
     /// The refusal of builds that differ. `None` if there are none.
@@ -90,7 +91,7 @@ impl AttestArgs {
             return Some(error.hint(format!(
                 "`{}` is the image of another commit. Name the candidate of the commit that you have built, or check out \
                  {voted} and build it",
-                self.image
+                self.options.image
             )));
         }
 
@@ -98,9 +99,8 @@ impl AttestArgs {
             return Some(error.hint_policy_change(main.hint));
         }
 
-        let can_dissent = is_other_result(main.reason) && self.votes.is_none();
-        let has_only_image_id =
-            main.built_image.is_none() && !self.build.to_stated_build().build_metadata.is_empty();
+        let can_dissent = is_other_result(main.reason) && self.signed_votes.is_none();
+        let has_only_image_id = main.built_image.is_none() && !self.options.build.build_metadata.is_empty();
         if can_dissent && has_only_image_id {
             return Some(error.hint(format!(
                 "an image ID also differs if it is of an index or another platform, or if the push has converted the image. So \
@@ -136,7 +136,7 @@ impl AttestArgs {
                     "check out {voted}, build it, and attest that build. If the image is also meant to be \
                      the build of your commit, whose votes are still missing, name it by its digest"
                 ),
-                typed.with_image(&self.image, by_digest, &[]),
+                typed.with_image(&self.options.image, by_digest, &[]),
             ),
             DissentMistake::Rejected(Reason::SignerUnknown, _) => {
                 "sign as a builder that the policy lists. If the builder is new, push its key to the default branch first"
@@ -155,10 +155,10 @@ impl AttestArgs {
         let mut add = |option: &str, value: String| options.extend([option.to_owned(), value]);
 
         let builder = policy.and_then(|policy| self.guess_builder(policy));
-        match (policy, &self.key) {
+        match (policy, self.key) {
             (Some(_), Some(_)) => {}
             (Some(_), None) => add("--key", format_path(&find_key_file(&builder?.name))),
-            (None, _) if self.build.builder.is_some() => {}
+            (None, _) if self.options.build.builder.is_some() => {}
             (None, Some(KeySource::File(key))) => add("--builder", key.file_stem()?.to_str()?.to_owned()),
             (None, Some(_)) => return None,
             (None, None) => {
@@ -170,7 +170,7 @@ impl AttestArgs {
             }
         }
 
-        if self.build.to_stated_build().lacks_result() && self.digests.is_none() {
+        if self.options.build.lacks_result() && self.options.digest_folder.is_none() {
             for file in self.list_result_files(policy) {
                 add("--result", file);
             }
@@ -194,7 +194,7 @@ impl AttestArgs {
 
     /// The named builder, or else the first builder that can still vote, if it signs with a key.
     fn guess_builder<'p>(&self, policy: &'p Policy) -> Option<&'p Builder> {
-        let named = self.build.builder.as_deref();
+        let named = self.options.build.builder.as_deref();
         let mut with_key = policy.builders().iter().filter(|builder| {
             builder.credentials.iter().all(|one| matches!(one.may_sign, AcceptedSigner::Key(_)))
         });
@@ -206,12 +206,13 @@ impl AttestArgs {
 
     /// A file for the platform of the request, or else for each platform of the policy.
     fn list_result_files(&self, policy: Option<&Policy>) -> Vec<String> {
-        let of_tag = match &self.image.target {
+        let of_tag = match &self.options.image.target {
             TagOrDigest::Tag(tag) => NixSystem::from_tag_suffix(tag.as_str()),
             TagOrDigest::Digest(_) => None,
         };
-        let rules = policy.map_or_default(|policy| policy.rules_for_repository(&self.image.repository));
-        let systems: BTreeSet<NixSystem> = match self.build.system.or(of_tag) {
+        let rules =
+            policy.map_or_default(|policy| policy.rules_for_repository(&self.options.image.repository));
+        let systems: BTreeSet<NixSystem> = match self.options.build.system.or(of_tag) {
             Some(system) => [system].into(),
             None => rules.iter().flat_map(|rule| rule.required.values().copied()).collect(),
         };

@@ -46,7 +46,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::option_files::{format_path, read_option_file};
 use super::policy_args::PolicyFileArgs;
-use super::policy_ref::DEFAULT_POLICY;
+use super::policy_loader::{DEFAULT_POLICY, PolicyNeed, SelectedSource};
 use super::service::{RunResult, ServiceArgs};
 use super::session::CommandSession;
 use super::signer_setup::SignerSetup;
@@ -200,7 +200,7 @@ impl CliCommand for RebuildArgs {
         ],
     )
     .with_rare_options(&["build_only", "sign_only", "work", "slot", "sequence", "invocation"])
-    .with_policy_help("Policy file [default: the policy of `--source`]")];
+    .with_policy(PolicyNeed::Builder)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -322,7 +322,8 @@ impl RebuildArgs {
             None => Box::pin(self.prepare_workplace(Some(policy), folder, registry, session)).await?,
         };
 
-        let trusts = self.rules.trust.load_policy_trusts(policy, registry, session).await?;
+        let trusts =
+            self.rules.trust.load_policy_trusts(policy, SelectedSource::on_disk(), registry, session).await?;
         let vote_repositories =
             [self.rules.announce_vote_repositories(registry)?, self.votes_to.iter().cloned().collect()]
                 .concat();
@@ -539,6 +540,7 @@ impl RebuildArgs {
                 policy: Some(policy),
                 is_policy_unreviewed: self.policy_source().is_some(),
                 policy_path: self.rules.policy.as_deref().unwrap_or(Path::new(DEFAULT_POLICY)),
+                source: SelectedSource::on_disk(),
                 only_public_source: false,
             },
             key: self.key.as_ref(),
@@ -575,8 +577,9 @@ impl RebuildArgs {
             return Err(uncounted_vote_error(reason, &detail));
         }
 
-        let load_trusts =
-            async |policy: &Policy| self.rules.trust.load_policy_trusts(policy, &registry, session).await;
+        let load_trusts = async |policy: &Policy| {
+            self.rules.trust.load_policy_trusts(policy, SelectedSource::on_disk(), &registry, session).await
+        };
         let context = VoteContext {
             registry: &registry,
             signing,

@@ -9,7 +9,7 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::policy::{Policy, TrustedRootSource};
 
 use super::RebuildArgs;
-use crate::cli::policy_ref::DEFAULT_POLICY;
+use crate::cli::policy_loader::{DEFAULT_POLICY, PolicyNeed, print_policy_warnings};
 use crate::cli::session::CommandSession;
 use crate::cli::typed_command::is_switched_on;
 use crate::cli::variables::is_variable_set;
@@ -29,7 +29,7 @@ impl RebuildArgs {
             return Ok(None);
         }
 
-        self.rules.read_given_file(session).map(Some).map_err(|error| match self.rules.policy {
+        self.rules.to_request(PolicyNeed::Builder).load_file(session).map(Some).map_err(|error| match self.rules.policy {
             Some(_) => error,
             None => Error::invalid_request("`--source URL` or `--policy FILE` must be given")
                 .hint("with `IMAGE --source URL`, this builder follows the policy on the project's default branch")
@@ -88,19 +88,38 @@ impl RebuildArgs {
             error
                 .add_hint("if the policy needs a later version of `quorate`, upgrade this builder".to_owned())
         })?;
-        let policy = self.rules.check_pinned_digest(read.policy, path)?;
+        let policy = read.policy;
+        self.rules.to_request(PolicyNeed::Builder).check_pinned_digest(&policy, path)?;
 
         let earlier = last_digest.replace(policy.digest());
         if earlier != Some(policy.digest()) {
             let kind = if earlier.is_some() { "changed policy" } else { "policy" };
             session.print_note(&format!("using the {kind} `{DEFAULT_POLICY}` of {commit}"));
-            session.print_policy_warnings(&policy);
+            print_policy_warnings(&policy, session);
         }
         self.check_hosts(&policy)?;
-        Ok(policy)
+        self.check_images_take_votes(&policy)?;
+        // Other code reads votes from each of these names, which may be servers in the network of the builder's owner.
+        Ok(policy.without_other_names())
     }
 
-    /// The address of a TUF repository is the only one in a policy that `rebuild` would contact.
+    /// A vote states the repository that the owner has named, and the rule of a copy only counts the name of its original.
+    fn check_images_take_votes(&self, policy: &Policy) -> Result<(), Error> {
+        for (repository, _) in self.scope.list_images(None)? {
+            let rules = policy.rules_for_repository(&repository);
+            if !rules.is_empty()
+                && !rules.iter().any(|rule| rule.accepts_statement_name(&repository, &repository))
+            {
+                return Err(Error::invalid_request(format!(
+                    "the fetched policy counts no vote for `{repository}`, because its `names` lack that repository"
+                ))
+                .hint("if it only has copies, name the repository to which the project pushes its candidates"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Apart from `names`, the address of a TUF repository is the only one in a policy that `rebuild` would contact.
     fn check_hosts(&self, policy: &Policy) -> Result<(), Error> {
         for rule in policy.trusts().values() {
             if let TrustedRootSource::Tuf { url, .. } = &rule.source

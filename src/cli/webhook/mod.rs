@@ -26,9 +26,10 @@ use url::Url;
 
 use super::cluster_policies::{ProjectsFile, SinglePolicyOptions, read_cluster_file};
 use super::command::{CliCommand, CommandOutput, RunSettings};
-use super::help::{HelpPage, NETWORK_OPTIONS, POLICY_REQUIRED_HELP};
+use super::help::{HelpPage, NETWORK_OPTIONS};
 use super::option_files::format_path;
-use super::policy_args::{PolicyFileArgs, check_evidence_from};
+use super::policy_args::{PolicyFileArgs, check_votes_from};
+use super::policy_loader::PolicyNeed;
 use super::session::CommandSession;
 use super::signing::{parse_service_url, require_secure_url};
 use super::value_parsers::MAX_TIMEOUT_SECONDS;
@@ -179,11 +180,11 @@ struct WebhookCertificateArgs {
 impl CliCommand for WebhookArgs {
     const HELP: &[HelpPage] = &[
         HelpPage::new("webhook serve", &["policy", "cluster", "certificate", "certificate_key"])
-            .with_policy_help(POLICY_REQUIRED_HELP),
+            .with_policy(PolicyNeed::Webhook),
         HelpPage::new("webhook manifests", &["image", "policy", "cluster", "authority"])
             .hide_options(&[NETWORK_OPTIONS]),
         HelpPage::new("webhook certificate", &["folder"]).hide_options(&[NETWORK_OPTIONS]),
-        HelpPage::new("webhook check", &["policy", "cluster"]).with_policy_help(POLICY_REQUIRED_HELP),
+        HelpPage::new("webhook check", &["policy", "cluster"]).with_policy(PolicyNeed::Webhook),
     ];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
@@ -227,7 +228,7 @@ impl WebhookCertificateArgs {
 impl WebhookManifestsArgs {
     fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         refuse_unused_options(session)?;
-        check_evidence_from(&flatten_lists(&self.votes_from))?;
+        check_votes_from(&flatten_lists(&self.votes_from))?;
 
         let cluster_file = read_cluster_file(self.cluster.as_deref())?;
         let options = SinglePolicyOptions {

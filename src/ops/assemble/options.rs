@@ -1,6 +1,6 @@
 //! From the options of `assemble` and the policy to its request.
 //!
-//! A command with sources and without `--policy` needs no policy. The policy in its folder then only protects release tags.
+//! A command with sources and without `--policy` needs no policy. The nearest policy then only protects release tags.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,6 @@ use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_image::Annotations;
 use quorate_image::release::{ReleaseRequirements, RequiredPlatforms};
 use quorate_system::files::build_outputs;
-use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Tag, annotation};
 use quorate_verify::attestation::CommitHash;
@@ -20,9 +19,6 @@ use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 use super::source_options::{SelectedSources, SourceOptions};
 use super::{AssembleRequest, IndexType};
 use crate::ops::broken_policy::BrokenPolicy;
-
-/// The note for a command that names no policy, if the policy in its folder changes the result.
-pub(crate) const FOLDER_POLICY_NOTE: &str = "using the policy `quorate.toml`";
 
 const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \
      `flavor: latest=false`; `quorate promote` moves `latest`";
@@ -43,11 +39,11 @@ pub(crate) struct AssembleOptions<'a> {
 }
 
 impl AssembleOptions<'_> {
-    /// The request, and the notes for its report.
+    /// The request, and the notes for its report. `note_policy` is called if a policy that the command does not need changes it.
     pub(crate) fn build_request(
         &self,
         rules: &[&ImageRule],
-        messages: &impl Messages,
+        note_policy: &impl Fn(),
     ) -> Result<(AssembleRequest, Vec<String>), Error> {
         let mut annotations = self.collect_annotations()?;
         let SelectedSources { sources, planned_annotations, mut notes } =
@@ -61,13 +57,13 @@ impl AssembleOptions<'_> {
 
         let mut tags = Vec::new();
         for tag in self.list_named_tags() {
-            tags.push(self.to_candidate_tag(tag, rules, messages)?);
+            tags.push(Self::to_candidate_tag(tag, rules, note_policy)?);
         }
         if self.use_docker_metadata {
             let metadata = build_outputs::read_docker_metadata(self.sources.target_repository()?)?;
             for tag in metadata.tags {
                 let is_latest = tag.as_str() == "latest";
-                tags.push(self.to_candidate_tag(tag, rules, messages).map_err(|error| {
+                tags.push(Self::to_candidate_tag(tag, rules, note_policy).map_err(|error| {
                     if is_latest { error.hint(METADATA_ACTION_LATEST_HINT) } else { error }
                 })?);
             }
@@ -77,7 +73,7 @@ impl AssembleOptions<'_> {
         let mut seen = BTreeSet::new();
         tags.retain(|tag| seen.insert(tag.tag().clone()));
 
-        let platform_rules = self.select_rules_for_platforms(&tags, rules, messages);
+        let platform_rules = self.select_rules_for_platforms(&tags, rules, note_policy);
         let request = AssembleRequest {
             store: self.sources.target_store.clone(),
             tags,
@@ -145,13 +141,12 @@ impl AssembleOptions<'_> {
     }
 
     fn to_candidate_tag(
-        &self,
         tag: Tag,
         rules: &[&ImageRule],
-        messages: &impl Messages,
+        note_policy: &impl Fn(),
     ) -> Result<CandidateTag, Error> {
-        if !self.is_policy_named && matches!(find_tag_role(&tag, rules), TagRole::Release(_)) {
-            messages.note(FOLDER_POLICY_NOTE);
+        if matches!(find_tag_role(&tag, rules), TagRole::Release(_)) {
+            note_policy();
         }
         CandidateTag::new(tag, rules.iter().copied())
     }
@@ -161,7 +156,7 @@ impl AssembleOptions<'_> {
         &self,
         tags: &[CandidateTag],
         rules: &'a [&'a ImageRule],
-        messages: &impl Messages,
+        note_policy: &impl Fn(),
     ) -> &'a [&'a ImageRule] {
         if self.needs_policy() || rules.is_empty() {
             return rules;
@@ -171,7 +166,7 @@ impl AssembleOptions<'_> {
             return &[];
         }
 
-        messages.note(FOLDER_POLICY_NOTE);
+        note_policy();
         rules
     }
 

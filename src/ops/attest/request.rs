@@ -29,7 +29,7 @@ pub(crate) struct VoteRequest {
     pub(crate) slot: Slot,
     pub(crate) agreement: AgreementLevel,
     pub(crate) sign_for_contracts: bool,
-    /// Whether the votes state this repository and source, whichever further `names` and `sources` the policy has.
+    /// Whether the votes state this repository and source, whichever further `sources` the policy has.
     pub(crate) keeps_address: bool,
     pub(crate) options: VoteOptions,
 }

@@ -58,6 +58,24 @@ fn a_named_branch_only_counts_for_its_own_builds() {
 }
 
 #[test]
+fn git_is_asked_once_for_each_required_branch() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    project.git(&["switch", "--quiet", "--create", "topic"]);
+    for patch in 1..=5 {
+        project.commit_and_tag(&format!("v1.0.{patch}"));
+        project.git(&["branch", &format!("topic-{patch}")]);
+    }
+    project.git(&["switch", "--quiet", "main"]);
+
+    for (branches, questions) in [(&[][..], 1), (&["--on-branch", "main,other,topic-1"], 2)] {
+        let run = project.rebuild(&[&["--dry-run", "--newest", "2", "--verbose"], branches].concat());
+        assert!(list_build_statuses(&run).contains(&"v1.0.0 unbuilt".to_owned()), "{}", run.stdout);
+        assert_eq!(run.stderr.matches(" --merged ").count(), questions, "{}", run.stderr);
+    }
+}
+
+#[test]
 fn an_old_nix_builds_for_no_vote() {
     let project = new_project();
     let commit = publish_and_vote(&project, "v1.0.0");

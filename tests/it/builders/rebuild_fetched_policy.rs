@@ -3,7 +3,7 @@
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
-use quorate_bed::{Registry, RegistryOptions, Witness};
+use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, Witness};
 use quorate_support::upstream::{UpstreamProject, list_build_statuses};
 use quorate_support::{ProgramOutput, SOURCE, build_image, describe_cell};
 
@@ -83,6 +83,38 @@ fn the_owner_names_the_image_and_the_build_and_needs_a_policy() {
     ProgramOutput::from_command(&mut follow_command(&project, &["--sign-only", "builds"])).exits(0);
     follow(&project, &[]).exits(0);
     assert!(project.is_approved(&commit));
+}
+
+#[test]
+fn the_names_of_a_fetched_policy_must_include_the_image() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    let image = project.env.repository();
+    let push_names = |names: &str| {
+        project.push_policy(
+            &project.env.read_policy().replace("quorum = 2", &format!("quorum = 2\nnames = [{names}]")),
+        );
+    };
+
+    push_names(&format!("'{image}-original'"));
+    follow(&project, &[]).exits(2).notes("because its `names` lack that repository");
+    assert_eq!(project.read("builds.log"), "");
+
+    for names in [String::new(), format!("'{image}'"), format!("'{image}', '{image}-former'")] {
+        push_names(&names);
+        follow(&project, &[]).exits(0);
+        assert!(project.is_approved(&commit));
+    }
+}
+
+#[test]
+fn the_fetch_of_the_source_obeys_the_timeout() {
+    let project = new_project();
+    project.env.bed.registry.add_fault(Fault::new(FaultAction::Hang).path("/info/refs"));
+    let source = format!("http://{}/acme/app.git", project.env.host());
+
+    let run = project.rebuild(&["--source", &source, "--source-uri", SOURCE, "--timeout", "2s"]).exits(3);
+    assert!(format!("{}{}", run.stdout, run.stderr).contains("`git` took longer than 2 s"), "{}", run.stdout);
 }
 
 #[test]

@@ -3,9 +3,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_bed::image::{self, Image};
-use quorate_bed::{Fault, FaultAction, client};
+use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
-use quorate_support::{ProgramOutput, build_image};
+use quorate_support::{ProgramOutput, SOURCE, build_image};
 use quorate_types::oci::Digest;
 use serde_json::Value;
 
@@ -205,4 +205,20 @@ fn a_layer_that_cannot_be_read_does_not_hide_a_forged_one() {
 
     let detail = first_build_detail(&project.rebuild(&[]).exits(1));
     assert!(detail.contains(forged) && detail.ends_with("(layer-differs)"), "{detail}");
+}
+
+#[test]
+fn a_fetched_policy_leads_the_search_for_the_cause_to_no_other_host() {
+    let release = ForgedRelease::new();
+    let ForgedRelease { project, .. } = &release;
+    release.publish(gzip_layer("forged"));
+
+    let (image, foreign) = (project.env.repository(), Registry::start(RegistryOptions::default()));
+    let names = format!("names = [\"{image}\", \"{}/internal/service\"]\nquorum", foreign.host());
+    project.push_policy(&project.env.read_policy().replacen("quorum", &names, 1));
+
+    let mut follow = project.rebuild_command(&[&image, "--source", SOURCE, "--package", "app"]);
+    let run = ProgramOutput::from_command(follow.env_remove("QUORATE_POLICY")).exits(1);
+    assert!(run.stdout.contains("layer-differs"), "{}", run.stdout);
+    assert!(foreign.requests().is_empty());
 }

@@ -443,6 +443,13 @@ fn the_projects_and_their_roots_come_from_the_named_commit() {
         }
     }
 
+    git("remote add upstream https://forge.example/acme/cluster");
+    projects
+        .run("audit pods.json --cluster cluster.toml --fetch-policy")
+        .exits(2)
+        .fails_with("the outdated policy of a fork");
+    git("remote remove upstream");
+
     projects.write_project("new", "shop", &env.read_policy());
     projects.write_cluster(ROOT_FILE, &projects.project_table("new", &["new"]));
     projects

@@ -13,6 +13,7 @@ mod layer_reuse;
 mod layers;
 mod many_layers;
 mod nar;
+mod nearest_policy;
 pub(crate) mod nix2container;
 mod outside_files;
 mod push;

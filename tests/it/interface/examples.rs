@@ -191,7 +191,12 @@ impl Project {
     fn serve_origin(&self) {
         let git = |arguments: &[&str]| run_git(self.env.folder(), arguments);
         let branch = self.git_ref.trim_start_matches("refs/heads/");
-        git(&["worktree", "add", "--quiet", "--force", "forge", branch]);
+        git(&["init", "--quiet", "--bare", "--initial-branch", branch, "forge"]);
+        for name in ["objects", "refs"] {
+            let link = self.env.path("forge").join(name);
+            fs::remove_dir_all(&link).unwrap();
+            std::os::unix::fs::symlink(self.env.path(".git").join(name), link).unwrap();
+        }
         let redirect = format!("url.{}.insteadOf", self.env.path("forge").display());
         git(&["config", &redirect, &git(&["config", "remote.origin.url"])]);
     }

@@ -19,14 +19,6 @@ const WRITERS: [&str; 4] = [
     "quorate anchor submit APP:git-10 --key ../github.key",
 ];
 
-/// 1.0.0 has its votes, and the folder `laptop` is a full clone.
-fn start_with_laptop() -> (RemoteProject, Release) {
-    let project = RemoteProject::start();
-    let release = project.env.approved_version("1.0.0", "10");
-    project.run_in(".", "git clone -q forge laptop").exits(0);
-    (project, release)
-}
-
 /// The vote of `garnix`. Only the policy and the options choose its level of transparency.
 fn format_attest(release: &Release) -> String {
     format!(
@@ -70,7 +62,7 @@ fn the_policy_of_a_git_tag_lowers_no_quorum_and_undoes_no_withdrawal() {
 
 #[test]
 fn only_commands_that_decide_need_the_remote() {
-    let (project, release) = start_with_laptop();
+    let (project, release) = RemoteProject::start_with_laptop();
     let attest = format!("{} --transparency none", format_attest(&release));
     for command in ["quorate status", "quorate anchor status", "quorate publish APP --to APP-public", &attest]
     {
@@ -89,7 +81,7 @@ fn only_commands_that_decide_need_the_remote() {
 
 #[test]
 fn checks_have_no_default_and_print_the_safe_command() {
-    let (project, _) = start_with_laptop();
+    let (project, _) = RemoteProject::start_with_laptop();
     project.run("quorate verify APP:git-10").shows(str![[r#"
 --- stderr
 error: `--fetch-policy` or `--policy FILE` must be given
@@ -117,36 +109,8 @@ quorate verify server1.example/acme/app:git-10 --fetch-policy
 }
 
 #[test]
-fn without_a_remote_the_folder_decides_except_in_a_job() {
-    let (project, _) = start_with_laptop();
-    for folder in [".", "forge"] {
-        project.run_in(folder, PREVIEW).exits(0).notes(USES_FOLDER);
-
-        for command in [PROMOTE, "quorate publish APP --to APP-public", "quorate pack APP:git-10 --out pack"]
-        {
-            let run = project.run_in(folder, &format!("GITLAB_CI=true {command}"));
-            run.exits(2).fails_with("this GitLab CI job has no git checkout with a remote");
-        }
-        for neighbour in ["quorate status", &format!("{PREVIEW} --policy quorate.toml")] {
-            project.run_in(folder, &format!("GITLAB_CI=true {neighbour}")).exits(0);
-        }
-    }
-    project.run_in(".", &format!("BUILDKITE=true {PROMOTE}")).shows(str![[r#"
---- stderr
-error: this Buildkite job has no git checkout with a remote, so `quorate.toml` may be the outdated policy of a release
-
-hint: install git in the job, and clone the project. The policy then comes from its default branch
-hint: if this file is the current policy, name it:
-quorate promote server1.example/acme/app:git-10 --policy quorate.toml
---- exit code 2
-
-"#]]);
-    project.run(&format!("GITLAB_CI=true {PROMOTE}")).exits(0).notes(USES_TRUNK);
-}
-
-#[test]
 fn the_folder_never_replaces_a_failed_fetch() {
-    let (project, release) = start_with_laptop();
+    let (project, release) = RemoteProject::start_with_laptop();
     let attest = format_attest(&release);
     project.run_in(".", "mkdir bin; ln -s $(command -v quorate) bin").exits(0);
 
@@ -165,7 +129,7 @@ fn the_folder_never_replaces_a_failed_fetch() {
             project.run_in("broken", &format!("{fault}\n{command}"))
         };
         for command in [PROMOTE, "quorate status", &attest] {
-            run(command).exits(code).notes(cause).notes("git's login").notes("a file with only `--policy`");
+            run(command).exits(code).notes(cause).notes("a file with only `--policy`");
         }
         run(&format!("{attest} --transparency none"))
             .exits(0)
@@ -177,7 +141,7 @@ fn the_folder_never_replaces_a_failed_fetch() {
 
 #[test]
 fn a_policy_that_only_the_folder_has_must_be_pushed_or_named() {
-    let (project, release) = start_with_laptop();
+    let (project, release) = RemoteProject::start_with_laptop();
     let attest = format!("{} --transparency none", format_attest(&release));
     project.run_in("forge", "git rm -q quorate.toml; git commit -qm none").exits(0);
 
@@ -203,7 +167,7 @@ quorate promote server1.example/acme/app:git-10 --policy quorate.toml
 
 #[test]
 fn a_withdrawal_that_is_not_pushed_stops_each_write() {
-    let (project, _) = start_with_laptop();
+    let (project, _) = RemoteProject::start_with_laptop();
     let run = |lines: &str| project.run_in("laptop", lines).exits(0);
 
     run("quorate policy withdraw APP:git-10 >>quorate.toml");
@@ -243,7 +207,7 @@ hint: to choose the policy yourself, name the file with only `--policy`, or the 
 
 #[test]
 fn a_changed_key_file_and_a_branch_in_a_shallow_clone_count_too() {
-    let (project, _) = start_with_laptop();
+    let (project, _) = RemoteProject::start_with_laptop();
     project.run_in("laptop", "cp github.key.pub garnix.key.pub").exits(0);
     assert_writers_stop(&project, "laptop", "`garnix.key.pub` has changes that are not committed");
 
@@ -255,7 +219,7 @@ fn a_changed_key_file_and_a_branch_in_a_shallow_clone_count_too() {
 
 #[test]
 fn ordinary_checkouts_promote_without_a_warning() {
-    let (project, _) = start_with_laptop();
+    let (project, _) = RemoteProject::start_with_laptop();
     let branches = "git branch old v1; git switch -q --orphan bare; git commit -q --allow-empty -m old; git switch -q trunk; git -C ../laptop fetch -q";
     project.run_in("forge", &format!("{branches}; git config uploadpack.allowFilter true")).exits(0);
     project.env.append_to_policy("# later\n");
@@ -285,40 +249,9 @@ fn ordinary_checkouts_promote_without_a_warning() {
 }
 
 #[test]
-fn a_fork_releases_nothing_that_its_project_has_withdrawn() {
-    let (project, release) = start_with_laptop();
-    project.run_in(".", "git clone -q --bare forge fork").exits(0);
-    project.run_in("laptop", "git remote set-url origin ../fork; git remote add upstream ../forge").exits(0);
-    project.env.withdraw(&release);
-    project.push_policy();
-
-    assert_writers_stop(&project, "laptop", "this clone has a remote `upstream`");
-    project.run_in("laptop", PROMOTE).shows(str![[r#"
---- stderr
-error: this clone has a remote `upstream`, so `origin/trunk` may have the outdated policy of a fork
-
-hint: name the project's remote, with `--fetch-policy --policy-ref upstream/HEAD`, or with `origin/HEAD`
---- exit code 2
-
-"#]]);
-    project
-        .run_in("laptop", &format!("{PROMOTE} --fetch-policy --policy-ref upstream/HEAD"))
-        .exits(1)
-        .notes("withdrawn");
-
-    for neighbour in
-        ["--fetch-policy --policy-ref origin/HEAD", "--policy quorate.toml", "--policy-ref origin/trunk"]
-    {
-        let run = project.run_in("laptop", &format!("{PREVIEW} {neighbour}")).exits(0);
-        assert!(!run.stderr.contains("upstream"), "{}", run.stderr);
-    }
-    project.run_in("laptop", &format!("git remote rename upstream mirror; {PREVIEW}")).exits(0);
-}
-
-#[test]
 fn no_option_names_the_policy_of_the_checked_out_git_tag() {
     const PROBLEM: &str = "belongs to the checked-out git tag `v1`";
-    let (project, _) = start_with_laptop();
+    let (project, _) = RemoteProject::start_with_laptop();
     project.run_in("laptop", "git checkout -q v1").exits(0);
     project.run("ln -s quorate.toml alias; cp quorate.toml copy; git clone -q ../forge inner").exits(0);
 
@@ -366,7 +299,7 @@ quorate verify server1.example/acme/app:git-10 --fetch-policy
 fn a_git_tag_brings_no_policy_through_another_checkout() {
     const PROBLEM: &str = "belongs to the checked-out git tag `v1`";
     const IN_JOB: &str = "export GITLAB_CI=true CI_COMMIT_TAG=v1 CI_COMMIT_SHA=$(git -C job rev-parse HEAD)";
-    let (project, _) = start_with_laptop();
+    let (project, _) = RemoteProject::start_with_laptop();
     let verify = |policy: &str| {
         format!("QUORATE_TRUSTED_ROOT=$HOME/root.json quorate verify APP:git-10 --policy {policy}")
     };
@@ -390,7 +323,7 @@ fn a_git_tag_brings_no_policy_through_another_checkout() {
 fn the_job_of_a_git_tag_stops_if_git_cannot_read_its_checkout() {
     const DOUBT: &str = "may be the outdated policy of a git tag";
     const JOB: &str = "export GITLAB_CI=true CI_COMMIT_TAG=v1 CI_COMMIT_SHA=$(git rev-parse HEAD)";
-    let (project, _) = start_with_laptop();
+    let (project, _) = RemoteProject::start_with_laptop();
     let verify = |start: &str, options: &str| {
         project.run(&format!("{start} quorate verify APP:git-10 --trusted-root $HOME/root.json {options}"))
     };
@@ -409,7 +342,7 @@ fn the_job_of_a_git_tag_stops_if_git_cannot_read_its_checkout() {
 #[test]
 fn a_git_tag_at_the_default_branch_has_the_current_policy() {
     const VERIFY: &str = "quorate verify APP:git-10 --policy quorate.toml";
-    let (project, _) = start_with_laptop();
+    let (project, _) = RemoteProject::start_with_laptop();
     let run = |lines: &str| project.run_in("laptop", &format!("{lines}\n{VERIFY}"));
 
     run("git tag v2").exits(0);
@@ -430,7 +363,7 @@ fn a_git_tag_at_the_default_branch_has_the_current_policy() {
 
 #[test]
 fn the_job_of_a_git_tag_only_releases_its_own_commit() {
-    let (project, release) = start_with_laptop();
+    let (project, release) = RemoteProject::start_with_laptop();
     project.env.move_tag_by_hand("git-v1.0.0", &release.digest);
     let run = |git_ref: &str, sequence: &str, arguments: &str| {
         let job = format!("GITHUB_ACTIONS=true GITHUB_REF={git_ref} GITHUB_SHA={}", commit_at(sequence));

@@ -190,7 +190,7 @@ fn no_setting_of_the_checkout_changes_a_file() {
 
 #[test]
 fn a_first_fetch_that_fails_ends_a_wait() {
-    for (status, hint) in [(403, "git needs a login"), (404, "git needs a login"), (503, "check the address")]
+    for (status, hint) in [(403, "git needs a login"), (404, "git needs a login"), (503, "seems to be down")]
     {
         let project = RemoteProject::start();
         project.env.bed.registry.add_fault(Fault::status(status).path("/info/refs"));
@@ -265,7 +265,7 @@ error: cannot fetch the policy from the default branch of `origin`
   caused by: `git` failed: fatal: could not read Username for 'http://server1.example': terminal prompts disabled
 
 hint: git needs a login that may read the repository. Set up a credential helper, or an SSH key that asks nothing
-hint: the current policy is read from the remote, with git's login. To work without the remote, name a commit with only `--policy-ref`, or a file with only `--policy`
+hint: the current policy is read from the remote. To work without the remote, name a commit with only `--policy-ref`, or a file with only `--policy`
 --- exit code 3
 
 "#]]);
@@ -385,9 +385,37 @@ fn later_policies_in_the_checkout_cause_warnings() {
     assert!(
         warn("git commit -qam new").contains("`trunk` has changes to the policy that `origin/trunk` lacks")
     );
+}
 
-    assert!(
-        warn("git reset -q --hard origin/trunk; git remote add upstream ../forge")
-            .contains("has a remote `upstream`")
-    );
+/// Gives the policy four unused trusted roots, so that it has `total` bytes with its files.
+fn pad_policy(project: &RemoteProject, total: usize) {
+    let env = &project.env;
+    let keys = ["github", "garnix", "basement"].map(|name| format!("{name}.key.pub"));
+    let named = keys.iter().filter(|key| env.read_policy().contains(*key)).map(String::as_str);
+    let used: usize =
+        named.chain(["quorate.toml"]).map(|file| std::fs::read(env.path(file)).unwrap().len()).sum();
+
+    let padding = total - used;
+    env.write("forge/large.json", " ".repeat(padding / 4));
+    env.write("forge/rest.json", " ".repeat(padding - padding / 4 * 3));
+    project.push_policy();
+}
+
+#[test]
+fn a_policy_from_git_can_have_16_mib_with_its_files() {
+    const LIMIT: usize = 16 << 20;
+    let project = RemoteProject::start();
+    for (name, file) in [("a", "large"), ("b", "large"), ("c", "large"), ("d", "rest")] {
+        project.env.append_to_policy(&format!("[trust.{name}]\ntrusted_root = '{file}.json'\n"));
+    }
+
+    pad_policy(&project, LIMIT);
+    project.assert_reads_trunk("quorate policy check --fetch-policy");
+
+    pad_policy(&project, LIMIT + 1);
+    project
+        .run("quorate policy check --fetch-policy")
+        .exits(2)
+        .fails_with("together with its files, it has more than 16 MiB");
+    project.run_in("forge", "quorate policy check").exits(0);
 }

@@ -3,11 +3,13 @@
 mod blocked_release;
 mod complete_release;
 mod current_policy;
+mod doubtful_source;
 mod example;
 mod fetch_policy;
 mod followed_policy;
 mod former_release;
 mod git_host;
+mod git_requests;
 mod hints;
 mod interrupt;
 mod journal;

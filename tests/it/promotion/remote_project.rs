@@ -3,7 +3,7 @@
 use std::process::{Child, Command, Stdio};
 
 use quorate_support::waiting::wait_for_message;
-use quorate_support::{ProgramOutput, TestEnv};
+use quorate_support::{ProgramOutput, Release, TestEnv};
 
 /// The git repository `forge` has the default branch `trunk`, with the policy of the [`TestEnv`]. The folder `job` has checked out
 /// the git tag `v1`, whose policy has a quorum of 1.
@@ -26,6 +26,17 @@ impl RemoteProject {
         project
     }
 
+    /// 1.0.0 has its votes, `pod.yaml` uses it, and the folder `laptop` is a full clone.
+    pub(super) fn start_with_laptop() -> (Self, Release) {
+        let project = Self::start();
+        let release = project.env.approved_version("1.0.0", "10");
+        let pod =
+            "apiVersion: v1\nkind: Pod\nmetadata:\n  name: a\nspec:\n  containers:\n  - name: a\n    image: ";
+        project.env.write("pod.yaml", format!("{pod}{}\n", release.reference));
+        project.run_in(".", "git clone -q forge laptop").exits(0);
+        (project, release)
+    }
+
     /// Commits the policy and the trusted root of the [`TestEnv`] on the default branch.
     pub(super) fn push_policy(&self) {
         self.run_in(
@@ -35,7 +46,7 @@ impl RemoteProject {
         .exits(0);
     }
 
-    fn command_in(&self, folder: &str, lines: &str) -> Command {
+    pub(super) fn command_in(&self, folder: &str, lines: &str) -> Command {
         let mut shell = self.env.example_command(&lines.replace("APP", &self.env.repository()));
         shell.current_dir(self.env.path(folder)).env("GIT_COMMITTER_DATE", "1763700000 +0100");
         shell

@@ -29,4 +29,5 @@ pub(crate) mod private_repository;
 pub(crate) mod program_version;
 mod raised_quorum;
 pub(crate) mod staging;
+pub(crate) mod terminal_login;
 mod untidy_project;

@@ -11,6 +11,8 @@ use quorate_types::error::Error;
 use quorate_types::text::strip_hidden_chars;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
+use crate::files;
+
 /// Whether to write output for the CI job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum CiOutputMode {
@@ -31,6 +33,28 @@ pub struct CiOutput {
 /// Whether this process runs in a CI job of any kind. All known CI systems set `CI`.
 pub fn is_ci_job() -> bool {
     std::env::var("CI").is_ok_and(|value| !value.is_empty() && value != "false")
+}
+
+/// The folder into which the CI job checks out its project, as a path without links.
+pub(crate) fn find_job_workspace() -> Option<PathBuf> {
+    const VARIABLES: [&str; 7] = [
+        "GITHUB_WORKSPACE",
+        "CI_PROJECT_DIR",
+        "CI_WORKSPACE",
+        "BUILDKITE_BUILD_CHECKOUT_PATH",
+        "CIRCLE_WORKING_DIRECTORY",
+        "BUILD_SOURCESDIRECTORY",
+        "BITBUCKET_CLONE_DIR",
+    ];
+
+    // Other programs use the name of Jenkins' variable too.
+    let of_jenkins = std::env::var_os("JENKINS_URL").map(|_| "WORKSPACE");
+    let mut values = VARIABLES.into_iter().chain(of_jenkins).filter_map(std::env::var_os);
+    let folder = PathBuf::from(values.find(|value| !value.is_empty())?);
+
+    // CircleCI's default is `~/project`.
+    let in_home = folder.strip_prefix("~").ok().zip(files::home_folder()).map(|(rest, home)| home.join(rest));
+    in_home.unwrap_or(folder).canonicalize().ok()
 }
 
 impl CiOutput {

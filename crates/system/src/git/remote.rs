@@ -85,7 +85,7 @@ impl GitRemote {
                 let result = self.attempt(git, first_limit.take()).await;
                 match result.as_ref().map_err(GitFailure::kind) {
                     Err(GitFailureKind::Stalled | GitFailureKind::Timeout) if !has_stalled => {
-                        has_stalled = true
+                        has_stalled = true;
                     }
                     Err(GitFailureKind::Login) if self.begin_prompting() => {}
                     _ => return result,

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use quorate_types::error::Error;
 
 use super::to_git_error;
+use crate::ci::find_job_workspace;
 use crate::files;
 use crate::git::{self, GitFailure};
 
@@ -56,7 +57,7 @@ impl CheckoutFolders {
     }
 
     /// Like [`Self::find`], but a checkout that git does not recognise is an error. Its policy may be that of a git tag.
-    pub(super) async fn find_readable() -> Result<Option<Self>, Error> {
+    pub async fn find_readable() -> Result<Option<Self>, Error> {
         match Self::find().await.map_err(to_git_error)? {
             None if find_folder_with_git_data().is_some() => Err(Error::invalid_request(UNREADABLE_CHECKOUT)
                 .hint("install git, and check that `git status` works here")),
@@ -65,7 +66,7 @@ impl CheckoutFolders {
     }
 
     /// The checkout that `option` needs.
-    pub(super) async fn require(option: &str) -> Result<Self, Error> {
+    pub async fn require(option: &str) -> Result<Self, Error> {
         Self::find().await.map_err(to_git_error)?.ok_or_else(|| {
             Error::invalid_request(format!(
                 "`{option}` needs a git checkout, but this folder is in none, or `git` is not installed"
@@ -105,7 +106,7 @@ impl CheckoutFolders {
     }
 }
 
-async fn read_git_path(arguments: &[&str]) -> Result<PathBuf, GitFailure> {
+pub(super) async fn read_git_path(arguments: &[&str]) -> Result<PathBuf, GitFailure> {
     let line = git::read_offline(&mut git::new_git_command(arguments)).await?;
     Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).into())
 }
@@ -126,4 +127,17 @@ pub(super) fn find_folder_with_git_data() -> Option<PathBuf> {
         |folder: &&Path| *folder == current || !ceilings.iter().any(|ceiling| ceiling == folder);
     let mut searched = current.ancestors().take_while(is_searched);
     searched.find(|folder| !files::is_absent(&folder.join(".git"))).map(Path::to_owned)
+}
+
+/// The first file with this name from the current folder up to the top of the checkout. Outside a checkout, the workspace of
+/// the CI job takes its place. It runs no program.
+pub fn find_nearest_file(name: &str) -> Option<PathBuf> {
+    let top = find_folder_with_git_data().or_else(find_job_workspace);
+    let current = std::env::current_dir().ok();
+    let depth = current
+        .zip(top.as_ref())
+        .and_then(|(current, top)| Some(current.strip_prefix(top).ok()?.iter().count()));
+
+    let upwards = (0..=depth.unwrap_or(0)).map(|levels| PathBuf::from("../".repeat(levels)));
+    upwards.chain(top).map(|folder| folder.join(name)).find(|file| !files::is_absent(file))
 }

@@ -2,23 +2,26 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `checkout` | the folders of the current checkout |
+//! | `checkout` | the folders of the current checkout, and the nearest file in them |
 //! | `named_commit` | the commit that `--policy-ref` names |
 //! | `remote_branch`, `remote_settings`, `fetch_error` | the last commit of a remote's branch |
 //! | `temporary_repository` | a repository without the settings of the checkout |
 //! | `commit_files`, `line_ends` | the files of a commit |
 //! | `committed_policy`, `committed_root` | the policy and the trusted root among these files |
 //! | `local_changes` | changes to the policy that such a commit lacks |
+//! | `project_copy`, `detour` | whether `origin` is a fork or a mirror, and whether the release has chosen the current folder |
 //! | `release_checkout` | whether a file on the disk belongs to a checked-out release |
 
 mod checkout;
 mod commit_files;
 mod committed_policy;
 mod committed_root;
+mod detour;
 mod fetch_error;
 mod line_ends;
 mod local_changes;
 mod named_commit;
+mod project_copy;
 mod release_checkout;
 mod remote_branch;
 mod remote_settings;
@@ -27,12 +30,14 @@ mod temporary_repository;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-pub use checkout::CheckoutFolders;
+pub use checkout::{CheckoutFolders, find_nearest_file};
 pub use commit_files::CommitFiles;
 pub use committed_policy::{read_committed_policy, read_project_file};
+pub use detour::{DetourKind, FolderDetour};
 use jiff::Timestamp;
 pub use local_changes::LocalChange;
 pub use named_commit::NamedCommit;
+pub use project_copy::{ProjectCopy, ProjectRemote};
 use quorate_types::error::Error;
 use quorate_verify::attestation::CommitHash;
 pub use release_checkout::{GitTagOfPolicy, find_git_tag_of_policy, list_default_branch_commits};
@@ -66,20 +71,25 @@ impl PolicySource {
     }
 
     /// The last commit of a branch such as `upstream/main`, or else of the default branch of `origin`.
-    pub async fn fetch(name: Option<&str>, options: FetchOptions<'_>) -> Result<Self, Error> {
-        let checkout = CheckoutFolders::require("--fetch-policy").await?;
+    pub async fn fetch(
+        checkout: CheckoutFolders,
+        name: Option<&str>,
+        options: FetchOptions<'_>,
+    ) -> Result<Self, Error> {
         let settings = GitSettings::read(&checkout).await?;
-        Self::fetch_branch(RemoteBranch::select(name, checkout, &settings, &options)?, &options).await
+        Self::fetch_branch(RemoteBranch::select(name, checkout, settings, &options)?, &options).await
     }
 
-    /// The default branch of `origin`, or the disk if there is no checkout or no remote.
-    pub async fn fetch_if_cloned(options: FetchOptions<'_>) -> Result<Self, Error> {
-        let Some(checkout) = CheckoutFolders::find_readable().await? else { return Ok(Self::Disk) };
+    /// The default branch of `origin`, or the disk if the checkout has no remote.
+    pub async fn fetch_if_cloned(
+        checkout: CheckoutFolders,
+        options: FetchOptions<'_>,
+    ) -> Result<Self, Error> {
         let settings = GitSettings::read(&checkout).await?;
         if settings.list_remotes().next().is_none() {
             return Ok(Self::Disk);
         }
-        Self::fetch_branch(RemoteBranch::select(None, checkout, &settings, &options)?, &options).await
+        Self::fetch_branch(RemoteBranch::select(None, checkout, settings, &options)?, &options).await
     }
 
     async fn fetch_branch(branch: RemoteBranch, options: &FetchOptions<'_>) -> Result<Self, Error> {

@@ -62,7 +62,7 @@ impl NamedCommit {
     }
 
     /// The name, unless it is a hash.
-    pub(super) fn branch_name(&self) -> Option<&str> {
+    pub fn branch_name(&self) -> Option<&str> {
         self.git_ref.as_ref().map(|_| self.name.as_str())
     }
 

@@ -19,6 +19,7 @@ use tokio::process::Command;
 use super::checkout::CheckoutFolders;
 use super::commit_files::CommitFiles;
 use super::fetch_error::{FetchStage, to_fetch_error};
+use super::project_copy::{ProjectCopy, find_project_copy};
 use super::remote_settings::{GitSettings, RemoteSettings, check_git_version};
 use super::temporary_repository::TemporaryRepository;
 use crate::git::{self, GitFailure, GitFailureKind, GitRemote, check_is_not_web_page};
@@ -46,8 +47,8 @@ pub(super) struct RemoteBranch {
     branch: Option<String>,
     settings: RemoteSettings,
     connection: GitRemote,
-    /// Whether the checkout also has the remote `upstream`, and no option has chosen between the two.
-    may_be_fork: bool,
+    /// They also have the other remotes.
+    all_settings: GitSettings,
     needs_further_authorities: AtomicBool,
 }
 
@@ -76,15 +77,14 @@ impl RemoteBranch {
     pub(super) fn select(
         name: Option<&str>,
         checkout: CheckoutFolders,
-        settings: &GitSettings,
+        all_settings: GitSettings,
         options: &FetchOptions<'_>,
     ) -> Result<Self, Error> {
-        let may_be_fork = name.is_none() && settings.list_remotes().any(|remote| remote == "upstream");
         let name = name.unwrap_or("origin/HEAD");
         let full_name = name.strip_prefix("refs/remotes/").unwrap_or(name);
 
         // `origin` always counts, so that its absence gets an error of its own.
-        let found = settings.list_remotes().chain(["origin"]).find_map(|remote| {
+        let found = all_settings.list_remotes().chain(["origin"]).find_map(|remote| {
             let branch = full_name.strip_prefix(remote)?.strip_prefix('/')?;
             Some((remote, branch))
         });
@@ -98,14 +98,14 @@ impl RemoteBranch {
             ));
         };
 
-        let settings = settings.select_remote(remote, &checkout, options.ca_file)?;
+        let settings = all_settings.select_remote(remote, &checkout, options.ca_file)?;
         Ok(Self {
             remote: remote.to_owned(),
             branch: (branch != "HEAD").then(|| branch.to_owned()),
             connection: GitRemote::new(options.time_limit, settings.list_names()),
             settings,
             checkout,
-            may_be_fork,
+            all_settings,
             needs_further_authorities: AtomicBool::new(false),
         })
     }
@@ -225,9 +225,15 @@ impl FetchedCommit {
         &self.name
     }
 
-    /// Whether `origin` may be a fork, whose policy lags behind that of the remote `upstream`.
-    pub fn may_be_of_fork(&self) -> bool {
-        self.source.may_be_fork
+    /// For the default branch of `origin`: a sign that the project is elsewhere. `sources` are those of the policy.
+    pub async fn find_project_copy(&self, sources: &[&str]) -> Result<Option<ProjectCopy>, Error> {
+        let RemoteBranch { checkout, all_settings, settings, .. } = &*self.source;
+        let found = find_project_copy(checkout, all_settings, &settings.url, sources).await;
+        found.map_err(|why| {
+            Error::undecided("cannot tell whether the folder of `origin` is a mirror")
+                .caused_by(why)
+                .hint("if it has the project's current policy, add `--fetch-policy --policy-ref origin/HEAD`")
+        })
     }
 
     pub(super) fn files(&self) -> CommitFiles<'_> {

@@ -69,6 +69,21 @@ impl GitSettings {
         self.used.iter().filter_map(|(name, _)| name.strip_prefix("remote.")?.strip_suffix(".url"))
     }
 
+    /// With several addresses, git fetches from the first.
+    pub(super) fn find_address(&self, remote: &str) -> Option<&str> {
+        let wanted = format!("remote.{remote}.url");
+        self.used.iter().find(|(name, url)| *name == wanted && !url.is_empty()).map(|(_, url)| url.as_str())
+    }
+
+    /// The address after `url.BASE.insteadOf`. As in git, the first of the longest beginnings applies.
+    pub(super) fn rewrite_address(&self, address: &str) -> String {
+        let rewrites = self.used.iter().filter_map(|(name, start)| {
+            Some((name.strip_prefix("url.")?.strip_suffix(".insteadof")?, address.strip_prefix(start)?))
+        });
+        let longest = rewrites.min_by_key(|(_, rest)| rest.len());
+        longest.map_or_else(|| address.to_owned(), |(base, rest)| format!("{base}{rest}"))
+    }
+
     /// `ca_file` is the file of `--ca-file`.
     pub(super) fn select_remote(
         &self,
@@ -80,8 +95,8 @@ impl GitSettings {
         let own = self.used.iter().filter_map(|(name, value)| Some((name.strip_prefix(&prefix)?, value)));
         let shown = to_printable_line(remote);
 
-        // Without an address, git would take a folder with the name of the remote. With several, it fetches from the first.
-        let (_, url) = own.clone().find(|(name, url)| *name == "url" && !url.is_empty()).ok_or_else(|| {
+        // Without an address, git would take a folder with the name of the remote.
+        let url = self.find_address(remote).ok_or_else(|| {
             Error::invalid_request(format!("the policy comes from the remote `{shown}`, which this checkout lacks"))
                 .hint(format!(
                     "add it with `git remote add {} URL`, or name a branch of another remote with `--fetch-policy --policy-ref REMOTE/BRANCH`",
@@ -133,11 +148,14 @@ pub(super) async fn check_git_version() -> Result<(), Error> {
     }
 }
 
+/// Git's own rule: a colon before the first slash begins a host, as in `git@host:app`.
+pub(super) fn has_host(address: &str) -> bool {
+    address.split('/').next().is_some_and(|start| start.contains(':'))
+}
+
 /// The address, with a relative path made absolute. `None` for a path inside the checkout.
 fn resolve_local_path(url: &str, checkout: &CheckoutFolders) -> Option<String> {
-    // Git's own rule: a colon before the first slash begins a host, as in `git@host:app`.
-    let has_host = url.split('/').next().is_some_and(|start| start.contains(':'));
-    if has_host || url.starts_with('~') {
+    if has_host(url) || url.starts_with('~') {
         return Some(url.to_owned());
     }
 

@@ -103,6 +103,8 @@ pub enum Peer {
     Bash,
     /// Formats and lints manual pages.
     Mandoc,
+    /// Runs a command on a terminal of its own.
+    Script,
     /// Runs GitHub Actions workflows locally.
     Act,
     /// A security linter for workflows.
@@ -220,6 +222,7 @@ impl Peer {
         Self::Openssl,
         Self::Bash,
         Self::Mandoc,
+        Self::Script,
         Self::Act,
         Self::Zizmor,
         Self::CheckJsonschema,
@@ -307,6 +310,7 @@ impl Peer {
             Self::Openssl => "openssl",
             Self::Bash => "bash",
             Self::Mandoc => "mandoc",
+            Self::Script => "script",
             Self::Act => "act",
             Self::Zizmor => "zizmor",
             Self::CheckJsonschema => "check-jsonschema",

@@ -8,8 +8,8 @@ use quorate_system::files;
 use quorate_types::error::Error;
 use url::Url;
 
-use super::option_files::format_path;
-use super::typed_command::TypedCommand;
+use crate::cli::option_files::format_path;
+use crate::cli::typed_command::TypedCommand;
 
 /// Fails if `path` is a web address, with the commands that download the policy and use the copy.
 pub(super) fn refuse_policy_url(path: &Path, typed: &TypedCommand) -> Result<(), Error> {

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use quorate_system::files;
-use quorate_system::policy_source::{CheckoutFolders, CommitFiles, PolicySource, has_origin};
+use quorate_system::policy_source::{CheckoutFolders, PolicySource, has_origin};
 use quorate_types::error::Error;
 
-use super::new_policy_hint::format_new_policy_commands;
-use super::policy_ref::DEFAULT_POLICY;
-use super::session::CommandSession;
-use super::typed_command::append_command;
+use super::need::{DEFAULT_POLICY, DefaultPolicy, PolicyNeed};
+use crate::cli::new_policy_hint::format_new_policy_commands;
+use crate::cli::session::CommandSession;
+use crate::cli::typed_command::append_command;
 
 /// The nearest folder with a `quorate.toml` in the checkout: empty for the current folder, or such as `../../`.
 async fn find_folder_with_policy(source: &PolicySource) -> Option<String> {
@@ -23,8 +23,18 @@ async fn find_folder_with_policy(source: &PolicySource) -> Option<String> {
     None
 }
 
-/// The error of a command that has looked for `quorate.toml` in this source.
-pub(super) async fn to_missing_policy_error(source: &PolicySource, session: &CommandSession) -> Error {
+/// The error of a command whose options name no policy, and whose default in this source has none.
+pub(super) async fn to_missing_policy_error(
+    need: PolicyNeed,
+    source: &PolicySource,
+    session: &CommandSession,
+) -> Error {
+    if need.rules().default == DefaultPolicy::NeedsOption {
+        return to_unnamed_policy_error(session).await;
+    }
+    if let Err(error) = refuse_unpushed_policy(source, session) {
+        return error;
+    }
     if let Some(folder) = Box::pin(find_folder_with_policy(source)).await {
         return Error::invalid_request("there is no policy in this folder")
             .hint(format!("run the command in the folder of `quorate.toml`, after `cd {folder}`"));
@@ -37,16 +47,23 @@ pub(super) async fn to_missing_policy_error(source: &PolicySource, session: &Com
     ))
 }
 
-/// The error if the current folder has a policy, and the default branch has none.
-pub(super) fn to_unpushed_policy_error(branch: CommitFiles<'_>, session: &CommandSession) -> Error {
+/// For a source without a policy. Fails if that is the default branch, and the current folder has a policy.
+pub(super) fn refuse_unpushed_policy(source: &PolicySource, session: &CommandSession) -> Result<(), Error> {
+    let Some(branch) = source.commit_files().filter(|_| !files::is_absent(Path::new(DEFAULT_POLICY))) else {
+        return Ok(());
+    };
+
     let with_file = session.typed.with_options(&["--policy", DEFAULT_POLICY]);
-    Error::invalid_request(format!("the default branch {} has no file `{DEFAULT_POLICY}`", branch.describe()))
-        .hint("commit the policy of this folder, and push it to that branch")
-        .add_hint(append_command("to use the file in this folder instead, name it", with_file))
+    Err(Error::invalid_request(format!(
+        "the default branch {} has no file `{DEFAULT_POLICY}`",
+        branch.describe()
+    ))
+    .hint("commit the policy of this folder, and push it to that branch")
+    .add_hint(append_command("to use the file in this folder instead, name it", with_file)))
 }
 
 /// The error of a check that needs an option for its policy.
-pub(super) async fn to_unnamed_policy_error(session: &CommandSession) -> Error {
+async fn to_unnamed_policy_error(session: &CommandSession) -> Error {
     let folder = Box::pin(find_folder_with_policy(&PolicySource::Disk)).await;
     if !has_origin().await {
         return to_unnamed_file_error(folder.as_deref(), session);

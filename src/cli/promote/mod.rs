@@ -1,0 +1,228 @@
+//! `quorate promote`.
+
+mod steps;
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::Duration;
+
+use clap::Args;
+use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
+use quorate_report::promote as report;
+use quorate_system::ci::origin;
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::reference::ReferenceError;
+use quorate_types::oci::{Repository, Tag};
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
+use quorate_verify::policy::plan::moves::ExpectedTagTarget;
+use url::Url;
+
+use self::steps::PromoteSettings;
+pub(super) use self::steps::acknowledge_interrupt;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::HelpPage;
+use super::policy_args::ApprovalArgs;
+use super::policy_loader::PolicyNeed;
+use super::release_records::ReleaseRecordArgs;
+use super::session::CommandSession;
+use super::signing::SigningArgs;
+use super::timeouts;
+use super::value_parsers::{
+    NO_REQUIREMENT, SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_page_url,
+};
+use super::variables::is_variable_set;
+
+/// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].
+const MAX_TIMED_STEPS: u32 = 10;
+
+/// Move tags to an image that enough builders approve
+///
+/// Checks the image like `verify`. Only an approved image gets tags. By default, `latest` follows the newest release, and
+/// version tags never move; `[[image.tag]]` rules in the policy change this.
+#[derive(Args)]
+#[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
+#[command(after_help = "\
+Examples:
+  quorate promote ghcr.io/acme/app:git-0123abc --wait 30m
+  quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2")]
+pub(super) struct PromoteArgs {
+    /// Image, by tag or digest
+    #[arg(value_parser = parse_image_name::<ImageName>)]
+    image: ImageName,
+    /// Tag for the image. May be repeated [default: all tags of the policy]
+    #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PROMOTE_TAG")]
+    tags: Vec<SeparatedList<Tag>>,
+    /// Git tag to release, if the commit has several, or `any`
+    ///
+    /// `promote` only waits for the version in this git tag, and only writes its tags. A version in `--tag` or in the tag of
+    /// the image takes precedence. A branch, or a moving git tag such as `v1`, selects no version.
+    #[arg(long = "ref", value_name = "REF", value_parser = NonEmptyStringValueParser::new(), env = "QUORATE_PROMOTE_REF")]
+    git_ref: Option<String>,
+    #[command(flatten)]
+    approval: ApprovalArgs,
+    /// Move the tag only if it names this image now, or does not exist (`absent`). May be repeated
+    #[arg(long, value_name = "TAG=DIGEST", env = "QUORATE_EXPECT_OLD")]
+    expect_old: Vec<SeparatedList<ExpectedTagValue>>,
+    /// Allow tags to move back to an older release
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_ALLOW_ROLLBACK")]
+    allow_rollback: bool,
+    /// Allow tags to leave this unapproved image: a digest, or `previous`. May be repeated
+    ///
+    /// With `previous`, a tag may leave an image without any vote, with a warning, if that image has the highest version
+    /// below the release that the tag accepts, or is a pre-release of the release. This value can stay in a workflow.
+    #[arg(long, value_name = "OLD_IMAGE", env = "QUORATE_ADOPT")]
+    adopt: Vec<SeparatedList<AdoptedImage>>,
+    /// Wait this long for missing votes, such as `30m`
+    ///
+    /// `quorate` also waits for the image's tag, and outlasts outages and rate limits. It does not wait if a builder
+    /// dissents. `--timeout` limits each single step.
+    ///
+    /// A fetched policy is read again during the wait.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, env = "QUORATE_WAIT")]
+    wait: Option<Duration>,
+    /// Afterwards, remove this candidate tag. May be repeated
+    ///
+    /// The tag must name the index of the release, or one of its images. These stay. The tag stays too if the registry
+    /// cannot remove only a tag, or if it names an index that has no version tag.
+    #[arg(long, value_name = "TAG", env = "QUORATE_UNTAG", conflicts_with = "to")]
+    untag: Vec<SeparatedList<Tag>>,
+    /// Copy the image with its votes and attachments to this repository, and move the tags there
+    ///
+    /// The policy rule of this repository applies. Its `names` must contain the original repository.
+    #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_TO")]
+    to: Option<Repository>,
+    /// With `--to`: do not copy SBOMs, signatures and other attachments
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NO_ATTACHMENTS")]
+    no_attachments: bool,
+    #[command(flatten)]
+    records: ReleaseRecordArgs,
+    /// Write each step to this file. After an interrupted run, the same command reports what the tags named before
+    #[arg(long, value_name = "FILE", env = "QUORATE_JOURNAL")]
+    journal: Option<PathBuf>,
+    /// Show what would happen, but write nothing
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
+    dry_run: bool,
+    /// Print this address of the release page (`pack --page`) after the promotion
+    #[arg(long, value_name = "URL", value_parser = parse_page_url, env = "QUORATE_PAGE_URL")]
+    page_url: Option<Url>,
+    /// Write a report as one HTML file
+    #[arg(long, value_name = "FILE", env = "QUORATE_REPORT")]
+    report: Option<PathBuf>,
+    #[command(flatten)]
+    signing: SigningArgs,
+}
+
+impl CliCommand for PromoteArgs {
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("promote", &["image", "tags", "policy", "quorum", "wait", "adopt", "dry_run"])
+            .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url"])
+            .with_policy(PolicyNeed::Promote)];
+
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings {
+            media_type: report::MEDIA_TYPE,
+            report_file: self.report.clone(),
+            repository: Some(self.image.reference.repository.clone()),
+            time_limit: Some(self.total_time_limit(defaults.time_limit)),
+            ..defaults
+        }
+    }
+
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        self.to_settings(session).await?.promote(session).await
+    }
+}
+
+impl PromoteArgs {
+    async fn to_settings(&self, session: &CommandSession) -> Result<PromoteSettings<'_>, Error> {
+        let rules = &self.approval.rules;
+        Ok(PromoteSettings {
+            policy: rules.to_request(PolicyNeed::Promote),
+            image: self.image.clone(),
+            to: self.to.clone(),
+            votes_from: rules.list_vote_repositories()?,
+            tags: flatten_lists(&self.tags),
+            git_ref: self.git_ref.clone().filter(|name| name != NO_REQUIREMENT),
+            quorum: self.approval.to_requested_quorum(),
+            expected_commit: self.approval.expect_commit.0.clone(),
+            job_commit: self.find_commit_of_job(session).await,
+            expect_old: self.collect_expected_tags()?,
+            allow_rollback: self.allow_rollback,
+            adopt: flatten_lists(&self.adopt),
+            untag: flatten_lists(&self.untag).into_iter().collect(),
+            no_attachments: self.no_attachments,
+            dry_run: self.dry_run,
+            wait: self.wait,
+            step_timeout: session.timeout_or(timeouts::CHECK_SECONDS),
+            copy_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
+            journal: self.journal.clone(),
+            page_url: self.page_url.clone(),
+            trust: &rules.trust,
+            records: &self.records,
+            signing: &self.signing,
+        })
+    }
+
+    /// The longest time that a promotion can take: waiting, copying and several checks.
+    fn total_time_limit(&self, timeout: Option<Duration>) -> Duration {
+        let step_timeout = timeout.unwrap_or(Duration::from_secs(timeouts::CHECK_SECONDS));
+        let copy_timeout =
+            self.to.as_ref().map(|_| timeout.unwrap_or(Duration::from_secs(timeouts::TRANSFER_SECONDS)));
+        self.wait.unwrap_or_default() + copy_timeout.unwrap_or_default() + step_timeout * MAX_TIMED_STEPS
+    }
+
+    /// The default of `--expect-commit`: the commit of a CI job that promotes the candidate of its own git tag. That git tag may
+    /// have moved since the job began. Other jobs, such as a rollback, promote other commits.
+    async fn find_commit_of_job(&self, session: &CommandSession) -> Option<CommitHash> {
+        if is_variable_set("QUORATE_EXPECT_COMMIT")
+            || !session.typed.list_values(&["--expect-commit"]).is_empty()
+        {
+            return None;
+        }
+
+        let git_tag = self.image.tag()?.as_str().strip_prefix("git-")?;
+        // A tag cannot have the `/` or `+` of a git tag.
+        let simplify = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
+        let job = origin::find_git_tag_of_job().await?;
+        (simplify(&job.name) == simplify(git_tag)).then_some(job.commit)
+    }
+
+    fn collect_expected_tags(&self) -> Result<BTreeMap<Tag, ExpectedTagTarget>, Error> {
+        let mut expected = BTreeMap::new();
+        for ExpectedTagValue(tag, old) in &flatten_lists(&self.expect_old) {
+            match expected.entry(tag.clone()) {
+                Entry::Vacant(entry) => entry.insert(*old),
+                Entry::Occupied(entry) if entry.get() == old => continue,
+                Entry::Occupied(_) => {
+                    return Err(Error::invalid_request(format!("`--expect-old` has two values for `{tag}`"))
+                        .hint("give only the digest that the tag names now"));
+                }
+            };
+        }
+        Ok(expected)
+    }
+}
+
+/// The image that a tag must name before it moves.
+#[derive(Debug, Clone)]
+struct ExpectedTagValue(Tag, ExpectedTagTarget);
+
+impl FromStr for ExpectedTagValue {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (tag, old) = text.split_once('=').ok_or("write TAG=DIGEST or TAG=absent")?;
+        let tag = tag.parse().map_err(|error: ReferenceError| error.to_string())?;
+        let old = match old {
+            "absent" => ExpectedTagTarget::Absent,
+            digest => ExpectedTagTarget::Is(
+                digest.parse().map_err(|error| format!("{error}; or write TAG=absent"))?,
+            ),
+        };
+        Ok(Self(tag, old))
+    }
+}

@@ -1,0 +1,339 @@
+//! The steps of a promotion, which only take plain settings.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorate_clients::registry::tag_writer::CandidateTag;
+use quorate_clients::registry::{Access, Registry};
+use quorate_report::printed_command::KEY_PLACEHOLDER;
+use quorate_report::promote::{PromoteReport, PromotionOutcome};
+use quorate_system::git;
+use quorate_system::interrupt::Interrupt;
+use quorate_terminal::Printer;
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::{Reference, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
+use quorate_verify::policy::plan::ceilings::TagCeilings;
+use quorate_verify::policy::plan::moves::ExpectedTagTarget;
+use quorate_verify::policy::requested_quorum::RequestedQuorum;
+use quorate_verify::policy::{ImageRule, Policy, VerdictPurpose};
+use url::Url;
+
+use crate::cli::command::CommandOutput;
+use crate::cli::policy_loader::{LoadedPolicy, PolicyRequest};
+use crate::cli::pushed_tags::MissingIndex;
+use crate::cli::release_records::{RecordServices, ReleaseRecordArgs};
+use crate::cli::session::CommandSession;
+use crate::cli::signing::SigningArgs;
+use crate::cli::timeouts;
+use crate::cli::trust::TrustArgs;
+use crate::ops::anchor::ReleaseLogKeys;
+use crate::ops::promote::{
+    FollowedBranch, PromoteRequest, PromotionPolicy, PromotionProgress, continue_promotion,
+};
+
+/// What the user has decided about a promotion. None of it depends on the policy, which can change during a wait.
+pub(super) struct PromoteSettings<'a> {
+    pub(super) policy: PolicyRequest<'a>,
+    pub(super) image: ImageName,
+    pub(super) to: Option<Repository>,
+    pub(super) votes_from: Vec<Repository>,
+    pub(super) tags: Vec<Tag>,
+    /// A full ref, or the name of a git tag.
+    pub(super) git_ref: Option<String>,
+    pub(super) quorum: RequestedQuorum<'a>,
+    pub(super) expected_commit: Option<CommitHash>,
+    /// The commit that the CI job implies, if the user has named none.
+    pub(super) job_commit: Option<CommitHash>,
+    pub(super) expect_old: BTreeMap<Tag, ExpectedTagTarget>,
+    pub(super) allow_rollback: bool,
+    pub(super) adopt: Vec<AdoptedImage>,
+    pub(super) untag: BTreeSet<Tag>,
+    pub(super) no_attachments: bool,
+    pub(super) dry_run: bool,
+    pub(super) wait: Option<Duration>,
+    pub(super) step_timeout: Duration,
+    pub(super) copy_timeout: Duration,
+    pub(super) journal: Option<PathBuf>,
+    pub(super) page_url: Option<Url>,
+    pub(super) trust: &'a TrustArgs,
+    pub(super) records: &'a ReleaseRecordArgs,
+    pub(super) signing: &'a SigningArgs,
+}
+
+/// The keys of a run. They are read once, and checked with each policy.
+#[derive(Default)]
+struct PromotionKeys {
+    record_services: Option<RecordServices>,
+    log_keys: Option<ReleaseLogKeys>,
+}
+
+impl PromoteSettings<'_> {
+    /// Promotes, and begins again each time that the branch of a fetched policy changes it.
+    pub(super) async fn promote(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let mut progress = PromotionProgress::new(self.wait, &session.interrupt, session);
+        let mut keys = PromotionKeys::default();
+        let mut current: Option<LoadedPolicy> = None;
+
+        loop {
+            let attempt = async {
+                let registry = self.connect(session)?;
+                let request = self.policy.with_early_login(&registry, &self.image.reference.repository);
+                let loaded = match &current {
+                    Some(earlier) => request.reload(earlier, session).await?,
+                    None => request.load(session).await?,
+                };
+                self.promote_by_policy(current.insert(loaded), &registry, &mut progress, &mut keys, session)
+                    .await
+            };
+            let result = Box::pin(attempt).await;
+
+            let is_fetched =
+                current.as_ref().is_some_and(|loaded| loaded.source.place.as_fetched().is_some());
+            match result {
+                Ok(Some(output)) => return Ok(output),
+                Ok(None) => {}
+                Err(error) if is_fetched && progress.pause_after_error(&error).await => {}
+                Err(error) => {
+                    let report = progress.end_with_error(error)?;
+                    let (error, warnings) = (report.unfinished.clone(), report.list_warnings());
+                    return Ok(CommandOutput::new(report, error).with_warnings(warnings));
+                }
+            }
+        }
+    }
+
+    fn destination(&self) -> &Repository {
+        self.to.as_ref().unwrap_or(&self.image.reference.repository)
+    }
+
+    fn connect(&self, session: &CommandSession) -> Result<Registry, Error> {
+        let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
+        if *self.destination() != self.image.reference.repository {
+            registry.announce_access(&self.image.reference.repository, Access::Pull)?;
+        }
+        registry
+            .announce_access(self.destination(), if self.dry_run { Access::Pull } else { Access::Push })?;
+        for repository in &self.votes_from {
+            registry.announce_access(repository, Access::Pull)?;
+        }
+        Ok(registry)
+    }
+
+    /// Returns `None` if the branch has changed the policy.
+    async fn promote_by_policy(
+        &self,
+        loaded: &LoadedPolicy,
+        registry: &Registry,
+        progress: &mut PromotionProgress<'_>,
+        keys: &mut PromotionKeys,
+        session: &CommandSession,
+    ) -> Result<Option<CommandOutput>, Error> {
+        let policy = loaded.policy();
+        let destination = self.destination();
+        let branch = loaded.source.place.as_fetched().map(FollowedBranch::new);
+        // The fetch has had a time limit of its own.
+        let registry = &registry.with_deadline(self.step_timeout);
+
+        let raised_quorum =
+            self.quorum.resolve(policy, destination, &VerdictPurpose::Promote(self.tags.clone()))?;
+        let untag = self.list_tags_to_remove(policy)?;
+
+        let services = &mut keys.record_services;
+        self.records.renew_services(services, loaded, self.trust, self.signing, registry, session).await?;
+        let record_signer = self.records.prepare_signer(keys.record_services.as_ref(), policy)?;
+        keys.log_keys = self.records.load_log_keys(keys.log_keys.take(), policy, destination, session)?;
+
+        let trusts = self.trust.load_policy_trusts(policy, &loaded.source, registry, session).await?;
+        let request = PromoteRequest {
+            log_keys: keys.log_keys.as_ref(),
+            image: self.image.reference.clone(),
+            pinned_tag: self.image.pinned_tag.clone(),
+            votes_from: self.votes_from.clone(),
+            to: self.to.clone(),
+            tags: self.tags.clone(),
+            no_attachments: self.no_attachments,
+            raised_quorum,
+            commit: self.expected_commit.clone().or_else(|| self.job_commit.clone()),
+            git_ref: self.expand_git_ref(&policy.rules_for_repository(destination))?,
+            only_versions: Vec::new(),
+            // The checkout only tells which votes to wait for.
+            checked_out_commit: if self.wait.is_some() { git::find_head_commit().await } else { None },
+            expect_old: self.expect_old.clone(),
+            allow_rollback: self.allow_rollback,
+            adopt: self.adopt.clone(),
+            wait: self.wait,
+            step_timeout: self.step_timeout,
+            copy_timeout: self.copy_timeout,
+            record_signer: record_signer.as_ref(),
+            journal: self.journal.clone(),
+            untag,
+            dry_run: self.dry_run,
+            user_options: session.typed.to_user_options(),
+            interrupt: &session.interrupt,
+        };
+
+        let current = PromotionPolicy {
+            policy,
+            trusts: &trusts,
+            ceilings: TagCeilings::NONE,
+            followed_branch: branch.as_ref(),
+        };
+        let result = tokio::select! {
+            result = Box::pin(continue_promotion(registry, current, &request, progress, session)) => result,
+            never = acknowledge_interrupt(&session.interrupt, session.printer) => match never {},
+        };
+        self.add_advice(result, policy, keys, session).await
+    }
+
+    /// Turns the result of a promotion into the output, with the next steps for the user.
+    async fn add_advice(
+        &self,
+        result: Result<Option<PromoteReport>, Error>,
+        policy: &Policy,
+        keys: &PromotionKeys,
+        session: &CommandSession,
+    ) -> Result<Option<CommandOutput>, Error> {
+        let image = &self.image.reference;
+        let lacks_log_key =
+            keys.log_keys.is_none() && !policy.release_logs_for(self.destination()).is_empty();
+        let for_candidate = |candidate: &Reference| self.format_dry_run(candidate, lacks_log_key, session);
+        let missing_index = MissingIndex { image, policy: Some(policy), for_candidate: &for_candidate };
+        let report = match result {
+            // With `--untag`, an earlier run may have removed the tag.
+            Err(error) if self.untag.is_empty() => {
+                return Err(missing_index.advise_on_missing_tag(error, session).await);
+            }
+            result => result?,
+        };
+        let Some(mut report) = report else { return Ok(None) };
+
+        if report.record.is_some()
+            && let Some(text) =
+                keys.record_services.as_ref().and_then(|services| services.token_warning.as_ref())
+        {
+            session.warn(text);
+        }
+        let links_page = report.is_released() && !self.dry_run;
+        report.page_url = if links_page { self.page_url.clone().map(String::from) } else { None };
+
+        let is_platform_image =
+            report.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::NotAnIndex);
+        let job_hint = self.job_commit.as_ref().and_then(|commit| advise_on_commit_of_job(&report, commit));
+        let warnings = report.list_warnings();
+        let mut output = to_command_output(report, policy).with_warnings(warnings);
+        output.error = output.error.map(|error| complete_missing_option(error, session));
+        output.error = output.error.map(|error| job_hint.into_iter().fold(error, Error::add_hint));
+        if let Some(error) = output.error.take_if(|_| is_platform_image) {
+            output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
+        }
+        Ok(Some(output))
+    }
+
+    /// The full form of `--ref`. A job passes a full ref, which may belong to another image. But if a person's version had
+    /// no effect, all versions of the commit would be released.
+    fn expand_git_ref(&self, rules: &[&ImageRule]) -> Result<Option<String>, Error> {
+        let given = self.git_ref.as_ref();
+        let Some(name) = given.filter(|name| !name.starts_with("refs/")) else { return Ok(given.cloned()) };
+
+        let git_ref = format!("refs/tags/{name}");
+        let looks_like_version =
+            ReleaseVersion::find_in_name(name).is_some_and(|(_, version)| !version.is_release_line());
+        if looks_like_version
+            && !rules.is_empty()
+            && rules.iter().all(|rule| rule.parse_version_of_ref(&git_ref).is_none())
+        {
+            return Err(Error::invalid_request(format!("the policy reads no version from the git tag `{name}`")).hint(
+                "give `--ref` the git tag as git has it, and compare it with `refs` and `git_tags` in the policy. For a \
+                 branch, write `refs/heads/NAME`",
+            ));
+        }
+        Ok(Some(git_ref))
+    }
+
+    /// The user's request for a candidate, instead of an image that does not exist. Only its plan shows whether it would undo
+    /// a rollback.
+    fn format_dry_run(
+        &self,
+        candidate: &Reference,
+        lacks_log_key: bool,
+        session: &CommandSession,
+    ) -> Option<String> {
+        let mut options = Vec::new();
+        if lacks_log_key {
+            options.extend(["--release-log-key", KEY_PLACEHOLDER]);
+        }
+        if !self.dry_run {
+            options.push("--dry-run");
+        }
+        session.typed.with_image(&self.image.reference, candidate, &options)
+    }
+
+    fn list_tags_to_remove(&self, policy: &Policy) -> Result<Vec<CandidateTag>, Error> {
+        let rules = policy.rules_for_repository(&self.image.reference.repository);
+        self.untag
+            .iter()
+            .map(|tag| {
+                CandidateTag::for_removal(tag.clone(), &rules).map_err(|error| {
+                    Error::invalid_request(format!("`--untag` cannot remove the tag `{tag}`"))
+                        .caused_by(error)
+                        .hint("use the tag of a single platform, such as `git-<commit>-amd64`")
+                })
+            })
+            .collect()
+    }
+}
+
+/// The hint if votes were rejected because of the commit that the job has implied.
+fn advise_on_commit_of_job(report: &PromoteReport, commit: &CommitHash) -> Option<String> {
+    let mut cells = report.verdict.platforms.iter().flat_map(|platform| &platform.cells);
+    cells.any(|cell| cell.reason == Some(Reason::CommitUnexpected)).then(|| {
+        format!(
+            "this job is for the commit {commit}. If the release is built from another commit, as by a release bot, name it \
+             with `--expect-commit`"
+        )
+    })
+}
+
+/// Advises a whole command instead of an option such as `--adopt`. The git tag of a failed job fixes its workflow, so that
+/// job cannot get the option.
+fn complete_missing_option(error: Error, session: &CommandSession) -> Error {
+    let advise = |name, value: &str| {
+        // This run has not planned the moves that the option allows, so it only advises a preview (invariant 36).
+        let promotion = session.typed.without_switch("--dry-run").without_option(name);
+        let command = promotion.with_options(&[name, value, "--dry-run"])?;
+        Some(format!(
+            "run this in a checkout of the default branch, and then again without `--dry-run`:\n{command}"
+        ))
+    };
+    error.map_hints(|hint| hint.replace_missing_option(advise))
+}
+
+fn to_command_output(report: PromoteReport, policy: &Policy) -> CommandOutput {
+    let error = match report.outcome() {
+        PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
+            let mut notes = report.list_notes();
+            notes.extend(report.record.iter().flat_map(|record| record.notes().to_vec()));
+            return CommandOutput::success(report).with_notes(notes);
+        }
+        PromotionOutcome::Undecided => report.unfinished.clone(),
+        PromotionOutcome::Refused => Some(report.to_refusal_error(policy)),
+    };
+    CommandOutput::new(report, error)
+}
+
+/// Tells the user why the run does not end at once after an interrupt.
+pub(in crate::cli) async fn acknowledge_interrupt(interrupt: &Interrupt, printer: Printer) -> Infallible {
+    interrupt.wait_while_held().await;
+    // Stderr may block, and restoring the tags must not wait for it.
+    tokio::task::spawn_blocking(move || {
+        printer.print_message("stopping safely; interrupt again to exit at once");
+    });
+    std::future::pending().await
+}
