@@ -190,6 +190,7 @@ fn a_folder_without_a_remote_and_borrowed_objects_are_no_mirror() {
         &project,
         &[
             "git clone -q forge clone; cd clone; git clone -q --bare . ../other; git remote set-url origin ../other",
+            "git clone -q --bare forge other; rm other/config; git clone -q other clone; cd clone",
             "git clone -q --reference copy.git file://$PWD/forge clone; cd clone",
             "git clone -q --bare forge other; git -C other remote remove origin; git clone -q other clone; cd clone",
             &format!(

@@ -139,10 +139,14 @@ async fn read_remote_of(folder: &Path) -> Result<Option<String>, GitFailure> {
         repository.push(ending);
 
         // With `--git-dir`, git also reads the repository of another user.
-        let mut list = git::new_git_command(&["--git-dir"]);
-        list.arg(repository).args(["config", "--local", "--includes", "--null", "--list"]);
-        match git::read_offline(&mut list).await {
-            Ok(listing) => return Ok(select_remote_address(&String::from_utf8_lossy(&listing), &folder)),
+        let read = async |arguments: &[&str]| {
+            git::read_offline(git::new_git_command(&["--git-dir"]).arg(&repository).args(arguments)).await
+        };
+        match read(&["rev-parse", "--git-dir"]).await {
+            Ok(_) => {
+                let listing = read(&["config", "--list", "--null", "--show-scope"]).await?;
+                return Ok(select_remote_address(&String::from_utf8_lossy(&listing), &folder));
+            }
             Err(answer) if answer.is_answer() => failure = answer,
             Err(unfinished) => return Err(unfinished),
         }
@@ -151,7 +155,9 @@ async fn read_remote_of(folder: &Path) -> Result<Option<String>, GitFailure> {
 }
 
 fn select_remote_address(listing: &str, folder: &Path) -> Option<String> {
-    let settings = listing.split('\0').filter_map(|setting| setting.split_once('\n'));
+    let fields: Vec<&str> = listing.split('\0').collect();
+    let own = fields.as_chunks().0.iter().filter(|[scope, _]| *scope == "local");
+    let settings = own.filter_map(|[_, setting]| setting.split_once('\n'));
     let remotes = settings.filter(|(name, _)| name.strip_circumfix("remote.", ".url").is_some());
     let (_, address) = remotes.min_by_key(|(name, _)| *name != "remote.origin.url")?;
 
