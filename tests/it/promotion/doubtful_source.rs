@@ -33,7 +33,8 @@ fn start_with_outdated_copies() -> RemoteProject {
 
 /// The policy lists the project in `sources`, and git reaches `forge` under its SSH address.
 fn list_forge_in_sources(project: &RemoteProject) {
-    let rule = "[[image]]\nrepository = 'ghcr.io/acme/tool'\nplatforms = ['linux/amd64']\nquorum = 2\n";
+    let tool = format!("{}-tool", project.env.repository());
+    let rule = format!("[[image]]\nrepository = '{tool}'\nplatforms = ['linux/amd64']\nquorum = 2\n");
     project.env.append_to_policy(&format!("{rule}sources = ['{SOURCE}']\n"));
     project.push_policy();
 
@@ -50,7 +51,7 @@ fn assert_gates_stop(project: &RemoteProject, folder: &str, problem: &str) -> Pr
     }
     assert_eq!(list_writes(&project.env), Vec::<String>::new());
 
-    for command in ["quorate status", "quorate policy check --fetch-policy"] {
+    for command in ["quorate status APP", "quorate policy check --fetch-policy"] {
         let run = project.run_in(folder, command).exits(0);
         assert!(!run.stderr.contains("warning"), "{}", run.stderr);
     }
