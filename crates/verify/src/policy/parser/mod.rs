@@ -415,6 +415,23 @@ mod tests {
     }
 
     #[test]
+    fn a_policy_without_other_names_only_accepts_its_own_repository() {
+        let names = "quorum = 2\nnames = ['ghcr.io/acme/app', 'inner.example/acme/app']\n";
+        let policy = parse_policy(&sample_policy_text().replace("quorum = 2\n", names)).unwrap();
+        let [own, other] = ["ghcr.io/acme/app", "inner.example/acme/app"].map(|name| name.parse().unwrap());
+        let list_accepted = |policy: &Policy| {
+            let rule = policy.find_image_rule(&own).unwrap();
+            [&own, &other].map(|name| rule.accepts_statement_name(name, &own))
+        };
+        assert_eq!(list_accepted(&policy), [true, true]);
+
+        let digest = policy.digest();
+        let reduced = policy.without_other_names();
+        assert_eq!(list_accepted(&reduced), [true, false]);
+        assert_eq!(reduced.digest(), digest);
+    }
+
+    #[test]
     fn a_minimal_policy_is_valid() {
         let policy = parse_policy(&sample_policy_text()).unwrap();
         assert_eq!(policy.builders().len(), 2);
