@@ -257,20 +257,21 @@ pub fn promotions_at_the_same_moment_end_on_the_newest(
 ) {
     for round in 0..4 {
         let env = start_env(start_registry(round).0);
-        let releases = [("1.4.3", "30"), ("1.5.0", "20"), ("1.4.2", "10")]
+        let releases = [("1.5.0", "20"), ("1.4.3", "30"), ("1.4.2", "10")]
             .map(|(version, at)| env.approved_version(version, at));
         let promote = |release: &crate::Release| env.quorate(&["promote", &release.reference]);
         let runs = std::thread::scope(|scope| {
             let running = releases.each_ref().map(|release| scope.spawn(move || promote(release)));
             running.map(|run| run.join().unwrap())
         });
-        // A run that another run disturbs reports that. It is repeated when no run can disturb it again.
+        // A run that another run disturbs reports that. It is repeated when no run can disturb it again. The newest
+        // release comes first: until it has `latest`, an older one cannot tell its version tag from a rollback (invariant 17).
         for (_, release) in runs.iter().zip(&releases).filter(|(run, _)| run.code != 0) {
             promote(release).exits(0);
         }
         let names = |tag: &str| env.tag_digest(tag).unwrap_or_default();
-        assert_eq!(names("latest"), releases[1].digest, "round {round}");
-        for (tag, release) in ["1.4.3", "1.5.0", "1.4.2"].into_iter().zip(&releases) {
+        assert_eq!(names("latest"), releases[0].digest, "round {round}");
+        for (tag, release) in ["1.5.0", "1.4.3", "1.4.2"].into_iter().zip(&releases) {
             assert_eq!(names(tag), release.digest, "round {round}: {tag}");
         }
     }
