@@ -205,18 +205,27 @@ quorate:build:
             if git lfs ls-files | grep '^[0-9a-f]* - ' >&2; then fail 'these LFS files are missing' 'run `git lfs push --all origin`'; fi
         }
 
-        # Fetches the submodules of the repository in the current folder one by one, so that a failure leaves out only one.
-        fetch_available_submodules() {
+        # Whether `.gitmodules` has a URL for a submodule: has_submodule_url PATH
+        has_submodule_url() {
+            local key
+            key="$(git config --file .gitmodules --name-only --fixed-value --get-regexp '^submodule\..*\.path$' "$1" | tail -n 1)" &&
+                git config --file .gitmodules "${key%.path}.url" >/dev/null
+        }
+
+        # Fetches the LFS files and the submodules of the repository in the current folder. `git submodule update --recursive` would fail
+        # for an entry without a URL.
+        complete_repository() {
             local entry path
+            fetch_lfs_files </dev/null
             while IFS= read -rd '' entry; do
                 if [[ $entry != 160000* ]]; then continue; fi
                 path="${entry#*$'\t'}"
-                if ! git_with_logins --literal-pathspecs submodule update --init --force --depth=1 -- "$path" </dev/null; then
-                    warn "the submodule $(printf %q "$path") cannot be fetched"
-                    rm -rf -- "$path" && mkdir -p -- "$path"
-                elif [ -e "$path/.git" ]; then
-                    (cd -- "$path"; fetch_available_submodules; fetch_lfs_files) </dev/null
+                if ! has_submodule_url "$path" 2>/dev/null; then
+                    echo "note: the submodule $(printf %q "$path") stays empty, because .gitmodules has no URL for it" >&2
+                    continue
                 fi
+                git_with_logins --literal-pathspecs submodule update --init --depth=1 -- "$path" </dev/null || fail_without_submodules
+                if [ -e "$path/.git" ]; then (cd -- "$path"; complete_repository); fi
             done < <(git ls-files --stage -z)
         }
 
@@ -259,26 +268,13 @@ quorate:build:
 
         # Makes the checkout equal to the checkout in which `quorate rebuild` runs a command.
         prepare_checkout() {
-            local origin repositories repository
+            local origin
             # Older GitLab runners leave the token of the job in this URL. Newer ones keep it in an included file, which stays readable.
             origin="$(git config remote.origin.url || :)"
             if [[ $origin =~ ^(https?://)[^/]*@(.*) && -n ${SOURCE_LOGIN-} ]]; then
                 git config remote.origin.url "${BASH_REMATCH[1]}${BASH_REMATCH[2]}"
             fi
-            repositories=.
-            if [ -f .gitmodules ]; then
-                if git_with_logins submodule update --init --recursive --depth=1; then
-                    repositories+=$'\n'"$(git submodule foreach --quiet --recursive pwd)"
-                elif [[ " $BUILD " =~ [[:space:]](\./|(ba)?sh[[:space:]]+)build-image([[:space:]]|-of-) ]]; then
-                    # The script of `quorate init` copies the whole checkout.
-                    fail_without_submodules
-                else
-                    fetch_available_submodules
-                fi
-            fi
-            while IFS= read -r repository; do
-                if [ -n "$repository" ]; then (cd "$repository"; fetch_lfs_files) </dev/null; fi
-            done <<<"$repositories"
+            complete_repository
             reset_modes_and_times
         }
 

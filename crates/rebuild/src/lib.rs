@@ -12,7 +12,6 @@
 //!   id_mapping       its users and groups
 //!   nix              by a flake, in a Nix store of its own
 //!   machine_view     hides the secrets from Nix, and lets it write only to its own folders
-//!   caveat           faults of the machine that may explain a difference
 //! programs, git      run git, Nix and the sandbox
 //! output             the folder of a build, read as untrusted input
 //! job_folder         recognises the folders of earlier jobs without a state
@@ -30,7 +29,6 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod build_log;
-pub mod caveat;
 mod checkout;
 pub mod committed_files;
 pub mod disk_space;

@@ -14,14 +14,12 @@ use quorate_verify::attestation::CommitHash;
 use tokio::process::Command;
 
 use crate::build_log::{find_nix_error, find_script_failure};
-use crate::caveat::BuildCaveat;
-use crate::checkout::CheckoutParts;
 use crate::failure_hint::{find_hint_in_log, find_missing_script};
 use crate::id_mapping::IdMapping;
 use crate::job::{RebuildJob, ResultRefScope};
 use crate::log_writer::run_logged;
 use crate::mirror::GitMirror;
-use crate::nix::FlakeRecipe;
+use crate::nix::{FlakeRecipe, LocationEffect};
 use crate::output::{BuildFolder, to_result_variable};
 use crate::programs::{command_with_umask, run_for_text};
 use crate::removal::{discard_folder, force_remove_folder, warn_if_not_removed};
@@ -167,7 +165,7 @@ impl BuildMachine {
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
         messages: &dyn Messages,
-    ) -> Result<Option<BuildCaveat>, Error> {
+    ) -> Result<Option<LocationEffect>, Error> {
         self.remove_folder(folder.path(), messages).await?;
         fs::create_dir_all(folder.out_folder()).map_err(unwritable_path_error(folder.path()))?;
 
@@ -211,27 +209,22 @@ impl BuildMachine {
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
         messages: &dyn Messages,
-    ) -> Result<Option<BuildCaveat>, Error> {
+    ) -> Result<Option<LocationEffect>, Error> {
         order.mirror.checkout(order.git_ref, order.commit, &folder.source_folder()).await?;
-        let complete_checkout =
-            |parts| order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, parts, messages);
+        let complete_checkout = |has_lfs_files| {
+            order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, has_lfs_files, messages)
+        };
 
         match &self.recipe {
             BuildRecipe::Command(script) => {
-                let parts =
-                    CheckoutParts { needs_all_submodules: runs_build_script(script), has_lfs_files: true };
-                let missing = complete_checkout(parts).await?;
-                match self.run_command(script, order, folder).await {
-                    Ok(()) => Ok(Some(BuildCaveat::MissingSubmodules(missing))),
-                    Err(error) => Err(missing.explain(&error.to_string()).unwrap_or(error)),
-                }
+                complete_checkout(true).await?;
+                self.run_command(script, order, folder).await.map(|()| None)
             }
             BuildRecipe::Flake(flake) => {
                 let target = order.job.and_then(|job| job.target.as_deref());
                 let installable = flake.select_installable(order.system, target)?;
                 if installable.has_submodules() {
-                    complete_checkout(CheckoutParts { needs_all_submodules: true, has_lfs_files: false })
-                        .await?;
+                    complete_checkout(false).await?;
                 } else {
                     order.mirror.add_origin(&folder.source_folder()).await?;
                 }
@@ -283,13 +276,6 @@ fn describe_missing_script(script: &str, order: &BuildOrder<'_>) -> String {
     format!(
         "the commit has no `{script}`: {fix}. For a flake, use the policy's `targets` or `--package NAME` instead of `--build`"
     )
-}
-
-/// Whether a command runs the script of `init`, which copies the whole checkout. `build.sh` has the same rule.
-fn runs_build_script(command: &str) -> bool {
-    let words: Vec<&str> = command.split_whitespace().collect();
-    words.iter().any(|word| *word == "./build-image" || word.starts_with("./build-image-of-"))
-        || words.windows(2).any(|pair| matches!(pair, ["sh" | "bash", "build-image"]))
 }
 
 /// A shell in the checkout. The script is its next argument.

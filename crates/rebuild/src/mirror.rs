@@ -15,7 +15,7 @@ use quorate_verify::attestation::CommitHash;
 use ring::digest::{Context, SHA256};
 use tokio::sync::{Mutex, OnceCell};
 
-use crate::checkout::{CheckoutCompletion, CheckoutParts, MissingSubmodules, WorkingTree};
+use crate::checkout::{CheckoutCompletion, WorkingTree};
 use crate::git::{
     FETCHED_REFS, connect_to_remotes, git_command_with_user_settings, init_command, isolated_git_command,
     isolated_git_command_in, read_git_text, reset_bare_repository,
@@ -256,9 +256,9 @@ impl GitMirror {
         commit: &CommitHash,
         folder: &BuildFolder,
         other_hosts: &[GitHost],
-        parts: CheckoutParts,
+        has_lfs_files: bool,
         messages: &dyn Messages,
-    ) -> Result<MissingSubmodules, Error> {
+    ) -> Result<(), Error> {
         let own_hosts = self.origin.iter().filter_map(GitAddress::host).chain(&self.named_host);
         let hosts = own_hosts.chain(other_hosts).cloned().collect();
         let project = WorkingTree {
@@ -270,7 +270,7 @@ impl GitMirror {
         };
 
         let staging = folder.scratch_folder().join("fetched.git");
-        let completion = CheckoutCompletion { remote: &self.remote, hosts, staging, parts, messages };
+        let completion = CheckoutCompletion { remote: &self.remote, hosts, staging, has_lfs_files, messages };
         completion.complete(project).await
     }
 

@@ -12,17 +12,17 @@ use quorate_diagnosis::{
     BuildSources, DriftContext, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers,
 };
 use quorate_judge::image_parts::fetch_required_manifest;
-use quorate_rebuild::caveat::BuildCaveat;
 use quorate_rebuild::committed_files::{list_tracked_files, read_committed_file};
 use quorate_rebuild::disk_space::RemovableFiles;
 use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder, BuildRecipe};
 use quorate_rebuild::mirror::{GitMirror, GitRef};
+use quorate_rebuild::nix::LocationEffect;
 use quorate_rebuild::output::BuildFolder;
 use quorate_rebuild::sandbox::BuildConditions;
 use quorate_report::rebuild_check::{CheckReport, FileWarning};
 use quorate_storage::build_output::BuildOutput;
 use quorate_system::messages::Messages;
-use quorate_types::error::Error;
+use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Digest, NixSystem, Reference};
 
 use crate::ops::compare::open_built_image;
@@ -70,7 +70,7 @@ impl CheckoutCheck<'_> {
         let interval = tokio::time::sleep(BUILD_INTERVAL);
         self.build(&folders[0], BuildAttempt::First, BuildConditions::Usual).await?;
         interval.await;
-        let caveat = self.build(&folders[1], BuildAttempt::Second, BuildConditions::Varied).await?;
+        let effect = self.build(&folders[1], BuildAttempt::Second, BuildConditions::Varied).await?;
 
         let registry = self.registry.with_deadline(self.timeout);
         let open = async |folder: &BuildFolder| {
@@ -79,8 +79,8 @@ impl CheckoutCheck<'_> {
         let first = open(&folders[0]).await?;
         let second = open(&folders[1]).await?;
         let is_same = first.config.digest == second.config.digest;
-        if !is_same && let Some(error) = caveat.and_then(|caveat| caveat.explain_unstable_check()) {
-            return Err(error);
+        if !is_same && let Some(effect) = effect {
+            return Err(effect.to_error(ErrorKind::Request, "the two builds cannot be compared"));
         }
 
         self.messages.progress("comparing the images");
@@ -104,7 +104,7 @@ impl CheckoutCheck<'_> {
         folder: &BuildFolder,
         attempt: BuildAttempt,
         conditions: BuildConditions,
-    ) -> Result<Option<BuildCaveat>, Error> {
+    ) -> Result<Option<LocationEffect>, Error> {
         self.free_space().await;
         self.machine.require_space_to_start(self.builds)?;
         let number = if attempt == BuildAttempt::First { 1 } else { 2 };
@@ -119,11 +119,11 @@ impl CheckoutCheck<'_> {
 
         let built = self.machine.build(&order, folder, self.messages).await;
         self.free_space().await;
-        let caveat = built.inspect_err(|_| {
+        let effect = built.inspect_err(|_| {
             folder.last_log_lines().iter().for_each(|line| self.messages.progress(&format!("| {line}")));
         })?;
         folder.read_result(&self.registry.with_deadline(self.timeout), system, &[]).await?;
-        Ok(caveat)
+        Ok(effect)
     }
 
     /// Only the Nix store can shrink, because a check keeps no earlier builds.

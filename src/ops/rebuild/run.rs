@@ -279,14 +279,14 @@ impl RebuildRun<'_> {
         };
 
         let built = async {
-            let caveat = if must_build { machine.build(&order, &folder, self.messages).await? } else { None };
+            let effect = if must_build { machine.build(&order, &folder, self.messages).await? } else { None };
             let result = folder.read_result(&self.step_registry(), job.system, &job.nar_hashes).await?;
 
             // If a fault of this machine may explain a differing image, the build fails, so it causes no dissent.
             if !job.is_expected_result(result)
-                && let Some(error) = caveat.and_then(|caveat| caveat.explain_difference())
+                && let Some(effect) = effect
             {
-                return Err(error);
+                return Err(effect.to_error(ErrorKind::Undecided, "the image cannot be compared"));
             }
             folder.mark_complete().map(|()| result)
         };

@@ -114,7 +114,7 @@ fn another_host_is_contacted_only_if_the_owner_allows_it() {
 }
 
 #[test]
-fn build_image_does_not_run_without_a_submodule() {
+fn no_build_runs_without_a_submodule() {
     let project = UpstreamProject::new();
     let server = GitServer::start(project.env.folder());
     let (theme, local) =
@@ -149,12 +149,13 @@ fn a_local_source_has_local_submodules_if_git_permits_them() {
 }
 
 #[test]
-fn a_build_without_a_submodule_can_vote_but_never_dissents() {
+fn a_command_of_the_project_needs_each_submodule_with_a_url() {
     let project = new_project();
     let other = GitServer::start(project.env.folder());
     add_submodule(&project, "origin", "theme", &other.url("theme"), &"1".repeat(40));
-    let commit = publish_and_vote(&project, "v1.0.0");
-    let build = |script: &str| {
+    publish_and_vote(&project, "v1.0.0");
+    let build = || {
+        let script = "cp $SYSTEM.tar \"$PWD/$RESULT\"";
         let half = ["--build-only", "builds", "--state", "other", "--build", script];
         project.without_key_files(|| {
             ProgramOutput::from_command(&mut project.rebuild_command_without_key(&half))
@@ -162,14 +163,18 @@ fn a_build_without_a_submodule_can_vote_but_never_dissents() {
     };
     let sign = || project.rebuild(&["--sign-only", "builds", "--record-dissent"]);
 
-    let differing = build("cp ~/other.tar \"$RESULT\"").exits(3).notes("--git-host");
-    assert!(first_build_detail(&differing).contains("the image differs"), "{}", differing.stdout);
+    let refused = build();
+    assert_eq!(list_build_statuses(&refused), ["v1.0.0 invalid"]);
+    assert!(first_build_detail(&refused).contains("the submodule `theme`"), "{}", refused.stdout);
     project.env.bed.registry.clear_requests();
-    assert_eq!(list_build_statuses(&sign().exits(3)), ["v1.0.0 failed"]);
+    assert_ne!(sign().code, 0);
     assert!(project.list_stored_manifests().is_empty());
-
-    build("cp $SYSTEM.tar \"$PWD/$RESULT\"").exits(0).notes("warning: the submodule `theme`");
-    sign().exits(0);
-    assert!(project.is_approved(&commit));
     assert_eq!(other.connections(), 0);
+
+    project.git(&["config", "--file", ".gitmodules", "--unset", "submodule.theme.url"]);
+    project.git(&["add", ".gitmodules"]);
+    let with_stray_entry = publish_and_vote(&project, "v1.1.0");
+    build().notes("the submodule `theme` stays empty, because `.gitmodules` has no URL");
+    sign();
+    assert!(project.is_approved(&with_stray_entry));
 }

@@ -31,7 +31,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&name("a_flake_needs_only_the_programs_of_the_nix_image"), [Peer::Bash], |_| {
             use_nix_image();
         }),
-        peers.trial(&name("only_build_image_needs_all_submodules"), [Peer::Bash], |_| leave_out_submodule()),
+        peers.trial(&name("each_command_needs_all_submodules"), [Peer::Bash], |_| leave_out_submodule()),
         peers.trial(&name("a_missing_lfs_file_stops_the_job"), [Peer::GitLfs], |_| require_lfs_files()),
         peers.trial(&name("each_system_gets_its_platform"), [Peer::Buildkit], select_platform),
         peers.trial(&name("another_version_of_buildkit_is_refused"), [Peer::Buildkit], check_version),
@@ -251,10 +251,19 @@ fn leave_out_submodule() {
         run_git(clone.0.path(), &["clone", "--quiet", origin.path("").to_str().unwrap(), "app"]);
         clone.run_job(build, &[("GIT_ALLOW_PROTOCOL", "file")])
     };
-    build_clone("cp public/file \"$RESULT\"; test -z \"$(git status --porcelain)\"")
-        .exits(0)
-        .notes("the submodule private cannot be fetched");
-    build_clone("sh ./build-image").exits(2).notes("cannot fetch the submodules");
+    let own_command = "cp public/file \"$RESULT\"; test -z \"$(git status --porcelain)\"";
+    for build in [own_command, "sh ./build-image"] {
+        build_clone(build).exits(2).notes("cannot fetch the submodules");
+    }
+
+    let change_entry = |change: &[&str]| {
+        run_git(&origin.path(""), &[&["config", "--file", ".gitmodules"], change].concat());
+        origin.commit();
+    };
+    change_entry(&["submodule.private.update", "none"]);
+    build_clone(own_command).exits(0);
+    change_entry(&["--remove-section", "submodule.private"]);
+    build_clone(own_command).exits(0).notes("the submodule private stays empty");
     drop(public);
 }
 

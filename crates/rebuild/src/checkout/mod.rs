@@ -29,31 +29,6 @@ pub(crate) struct WorkingTree {
     pub(crate) own_copy: Option<PathBuf>,
 }
 
-/// Why submodules of a checkout stay empty.
-#[derive(Default)]
-pub struct MissingSubmodules(Vec<Error>);
-
-impl MissingSubmodules {
-    /// The error for a `problem` of a build, if a missing submodule may have caused it.
-    pub fn explain(&self, problem: &str) -> Option<Error> {
-        let cause = self.0.first()?;
-        Some(
-            Error::undecided(format!("{problem}, and the checkout lacks a submodule"))
-                .caused_by(cause.to_string_with_causes())
-                .add_hints_of(cause)
-                .or_hint("let this builder fetch the submodule"),
-        )
-    }
-}
-
-/// The parts of a checkout that a build needs.
-#[derive(Clone, Copy)]
-pub(crate) struct CheckoutParts {
-    /// Whether a submodule that cannot be fetched is an error, instead of a warning.
-    pub(crate) needs_all_submodules: bool,
-    pub(crate) has_lfs_files: bool,
-}
-
 /// The settings with which one checkout is completed.
 pub(crate) struct CheckoutCompletion<'a> {
     pub(crate) remote: &'a GitRemote,
@@ -61,27 +36,26 @@ pub(crate) struct CheckoutCompletion<'a> {
     pub(crate) hosts: Vec<GitHost>,
     /// The folder for one bare repository at a time.
     pub(crate) staging: PathBuf,
-    pub(crate) parts: CheckoutParts,
+    /// Whether the build gets the LFS files, instead of their pointers.
+    pub(crate) has_lfs_files: bool,
     pub(crate) messages: &'a dyn Messages,
 }
 
 impl CheckoutCompletion<'_> {
-    /// Fails if an LFS file or a needed submodule cannot be fetched.
-    pub(crate) async fn complete(&self, project: WorkingTree) -> Result<MissingSubmodules, Error> {
+    /// Fails if an LFS file or a submodule cannot be fetched.
+    pub(crate) async fn complete(&self, project: WorkingTree) -> Result<(), Error> {
         let root = project.folder.clone();
-        let mut missing = MissingSubmodules::default();
         let mut trees = vec![project];
         while let Some(tree) = trees.pop() {
-            if self.parts.has_lfs_files {
+            if self.has_lfs_files {
                 self.add_lfs_files(&tree).await?;
             }
-            trees.extend(self.add_submodules(&tree, &mut missing).await?);
+            trees.extend(self.add_submodules(&tree).await?);
         }
 
         // A default ACL or a set-group-ID folder overrides the umask.
         run_for_text(command_with_umask("chmod").args(["-R", "u=rwX,go=rX,a-s"]).arg(root)).await?;
-        force_remove_folder(&self.staging)?;
-        Ok(missing)
+        force_remove_folder(&self.staging)
     }
 
     /// The address that a file of `tree` names for `description`, if this builder may fetch from it.

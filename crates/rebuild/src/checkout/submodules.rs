@@ -7,7 +7,7 @@ use quorate_system::git::{GitFailure, GitRemote, GitRun};
 use quorate_types::error::Error;
 use quorate_types::git_address::GitAddress;
 
-use super::{CheckoutCompletion, MissingSubmodules, WorkingTree, redacted_fetch_error};
+use super::{CheckoutCompletion, WorkingTree, redacted_fetch_error};
 use crate::git::{
     FETCHED_REFS, find_git_setting, git_command_with_user_settings, isolated_git_command,
     isolated_git_command_in, read_committed_git_config, read_git_records, read_git_text,
@@ -27,11 +27,7 @@ struct Submodule<'a> {
 
 impl CheckoutCompletion<'_> {
     /// Returns the working trees of the submodules.
-    pub(super) async fn add_submodules(
-        &self,
-        tree: &WorkingTree,
-        missing: &mut MissingSubmodules,
-    ) -> Result<Vec<WorkingTree>, Error> {
+    pub(super) async fn add_submodules(&self, tree: &WorkingTree) -> Result<Vec<WorkingTree>, Error> {
         let entries = list_submodule_entries(&tree.folder).await?;
         if entries.is_empty() {
             return Ok(Vec::new());
@@ -43,42 +39,35 @@ impl CheckoutCompletion<'_> {
         for (fields, path) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
             let description = format!("the submodule `{}{path}`", tree.prefix);
             let commit = fields.split(' ').nth(1).unwrap_or_default();
-            let submodule = Submodule::find(&settings, path, commit);
-            let update = submodule
-                .as_ref()
-                .and_then(|found| find_git_setting(&settings, &format!("{}.update", found.section)));
-            if update == Some("none") {
-                self.messages
-                    .note(&format!("{description} stays empty, because `.gitmodules` sets `update = none`"));
-                continue;
-            }
-
-            match self.fetch_submodule(tree, submodule, &description).await {
-                Ok(submodule) => added.push(self.check_out_submodule(tree, &submodule, &description).await?),
-                Err(error) if self.parts.needs_all_submodules => return Err(error),
-                Err(error) => {
-                    let hint = error.hint_text().unwrap_or_default();
-                    self.messages.warn(&format!("{error}; the build continues without it\nhint: {hint}"));
-                    missing.0.push(error);
+            let submodule = match Submodule::find(&settings, path, commit) {
+                None => Err("`.gitmodules` has no URL for it"),
+                Some(found)
+                    if find_git_setting(&settings, &format!("{}.update", found.section)) == Some("none") =>
+                {
+                    Err("`.gitmodules` sets `update = none`")
                 }
+                Some(found) => Ok(found),
+            };
+
+            match submodule {
+                Ok(submodule) => {
+                    self.fetch_submodule(tree, &submodule, &description).await?;
+                    added.push(self.check_out_submodule(tree, &submodule, &description).await?);
+                }
+                Err(why) => self.messages.note(&format!("{description} stays empty, because {why}")),
             }
         }
         Ok(added)
     }
 
     /// Fetches the commit of a submodule into the bare repository.
-    async fn fetch_submodule<'s>(
+    async fn fetch_submodule(
         &self,
         parent: &WorkingTree,
-        submodule: Option<Submodule<'s>>,
+        submodule: &Submodule<'_>,
         description: &str,
-    ) -> Result<Submodule<'s>, Error> {
-        let submodule = submodule.ok_or_else(|| {
-            Error::invalid_request(format!("{description} has no URL in `.gitmodules`"))
-                .hint("the project must add the URL, or remove the entry with `git rm --cached`")
-        })?;
-
-        let Submodule { url, commit, .. } = submodule;
+    ) -> Result<(), Error> {
+        let Submodule { url, commit, .. } = *submodule;
         let staging = self.reset_staging(commit).await?;
         let is_copied = match submodule.find_own_copy(parent) {
             Some(own) => fetch_commit(self.remote, staging, own.as_os_str(), commit, true).await.is_ok(),
@@ -88,7 +77,7 @@ impl CheckoutCompletion<'_> {
             let address = self.resolve_allowed(parent, url, description)?;
             fetch_from_address(self.remote, staging, &address, commit, description).await?;
         }
-        Ok(submodule)
+        Ok(())
     }
 
     async fn check_out_submodule(

@@ -34,7 +34,7 @@ mod version;
 
 pub use recipe::FlakeRecipe;
 use serde::{Deserialize, Serialize};
-pub(crate) use store_location::LocationEffect;
+pub use store_location::LocationEffect;
 
 pub const NIXOS_CACHE: &str = "https://cache.nixos.org/";
 const NIXOS_CACHE_KEY: &str = "cache.nixos.org-1:6NCHdD59X431o0gWypbMrAURkbJ16ZPMQFGspcDShjY=";

@@ -19,10 +19,9 @@ use super::installation::NixInstallation;
 use super::sandbox_paths::SandboxPaths;
 use super::store::{NixStore, StoreKind};
 use super::store_choice::StoreChoice;
-use super::store_location::{find_location_effect, try_mounted_store};
+use super::store_location::{LocationEffect, find_location_effect, try_mounted_store};
 use super::version::NixVersion;
 use super::{AllowedCaches, NO_FLAKE_HINT};
-use crate::caveat::BuildCaveat;
 use crate::id_mapping::is_root;
 use crate::machine::{BuildAttempt, BuildOrder};
 use crate::output::BuildFolder;
@@ -181,7 +180,7 @@ impl FlakeRecipe {
         folder: &BuildFolder,
         sandbox: Option<&Sandbox>,
         messages: &dyn Messages,
-    ) -> Result<Option<BuildCaveat>, Error> {
+    ) -> Result<Option<LocationEffect>, Error> {
         let choice = self.choose_store(order, sandbox, messages).await?;
         self.reset_temporary_folder(messages)?;
         let first_store = NixStore {
@@ -210,7 +209,7 @@ impl FlakeRecipe {
         mark_as_unchecked(&self.folder)?;
         let built = build_in(&first_store).await;
         let checked = check_store().await;
-        built.and_then(|caveat| checked.map(|()| caveat))
+        built.and_then(|effect| checked.map(|()| effect))
     }
 
     async fn own_store<'a>(&'a self, sandbox: Option<&'a Sandbox>) -> Result<NixStore<'a>, Error> {
@@ -265,7 +264,7 @@ async fn build_image(
     installable: &Installable,
     order: &BuildOrder<'_>,
     folder: &BuildFolder,
-) -> Result<Option<BuildCaveat>, Error> {
+) -> Result<Option<LocationEffect>, Error> {
     let mounted = if choice.shows_location {
         try_mounted_store(store, installable, order, folder).await?
     } else {
@@ -287,5 +286,5 @@ async fn build_image(
         (Some(effect), None) => effect.to_error(ErrorKind::Request, "the build failed"),
     })?;
     collect(&output).await?;
-    Ok(effect.map(BuildCaveat::StoreLocation))
+    Ok(effect)
 }

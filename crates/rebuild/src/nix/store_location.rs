@@ -82,7 +82,7 @@ pub(super) async fn find_location_effect(build: &FlakeBuild<'_>) -> Option<Locat
 
 impl LocationEffect {
     /// `fault` tells what has happened.
-    pub(crate) fn to_error(self, kind: ErrorKind, fault: &str) -> Error {
+    pub fn to_error(self, kind: ErrorKind, fault: &str) -> Error {
         let (needs, cause) = match self {
             Self::Certain => ("needs", "the flake reads its own path"),
             Self::Possible => ("may need", "the flake imports from a derivation, and may read its own path"),
