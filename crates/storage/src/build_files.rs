@@ -30,11 +30,11 @@ pub(crate) struct BuildFiles {
 }
 
 impl BuildFiles {
-    /// The files below `--store-root`. That is usually `/`, so an image JSON in a Nix store is limited to that store.
+    /// The Nix store below `--store-root`, or the store that contains the image JSON. nix2container only names store paths.
     pub(crate) fn for_image_json(json: &Path, store_root: &Path) -> Self {
         let root = resolve_folder(store_root);
         let store = find_nix_store(json).filter(|store| store.starts_with(&root));
-        Self { boundary: store.unwrap_or_else(|| root.clone()), root }
+        Self { boundary: store.unwrap_or_else(|| root.join("nix/store")), root }
     }
 
     /// The files of an OCI layout. In a Nix store, they may be in other store paths.

@@ -136,7 +136,7 @@ pub(super) async fn explain_mismatch(
     });
 
     // A job that signs has pushed the result itself, so a build can only cause other layers there. `attest` has no
-    // `--store-root`, and would look for the files of that build's image JSON on the whole machine (invariant 10).
+    // `--store-root`, so its search would tell that build which files this machine has (invariant 10).
     let may_name_any_file =
         matches!(built, CompareSource::Built(output) if output.is_image_json() && !output.is_in_nix_store());
     let has_other_layer = mismatch.reason == BuildMismatchCode::LayerDiffers.code();

@@ -99,6 +99,10 @@ fn an_image_json_leads_to_no_file_outside_the_store_root() {
         push(json!({"layer-path": path})).exits(2).notes("No such file");
     }
 
+    // Below the root, only its Nix store counts.
+    job.write_json("result", &json!({"layer-path": job.env.path("root-2/layer")}));
+    job.assert_refused(job.push("result", "/"));
+
     job.link("root/inside", &format!("root{STORE_PATH}"));
     push(json!({"layer-path": "/inside/layer"})).exits(0);
     job.link("linked-root", "root");
@@ -110,14 +114,14 @@ fn a_store_path_that_is_a_link_stays_a_link() {
     use quorate_image::nix::header::{FilePermissions, LayerEntryKind, encode_tar_header};
 
     let job = SigningJob::new();
-    symlink("../root-2", job.env.path("root/link")).unwrap();
+    symlink("../../../root-2", job.env.path("root/nix/store/link")).unwrap();
     let owner = FilePermissions { mode: 0o777, uid: 0, gid: 0, uname: "root".into(), gname: "root".into() };
-    let header = encode_tar_header(b"link", &LayerEntryKind::Symlink(b"../root-2".to_vec()), &owner);
+    let header = encode_tar_header(b"link", &LayerEntryKind::Symlink(b"../../../root-2".to_vec()), &owner);
     let layer = [&header[..], &[0; 1024]].concat();
 
     // With the last two forms, the system would follow the link.
-    for path in ["/link", "/link/", "/link/."] {
-        let paths = json!([{"path": path, "options": {"rewrite": {"regex": "^/link[/.]*", "repl": "link"}}}]);
+    for path in ["/nix/store/link", "/nix/store/link/", "/nix/store/link/."] {
+        let paths = json!([{"path": path, "options": {"rewrite": {"regex": "^/nix/store/link[/.]*", "repl": "link"}}}]);
         job.write_json(
             "result",
             &json!({"paths": paths, "diff_ids": image::digest(&layer), "size": layer.len()}),
@@ -181,14 +185,14 @@ fn attest_reads_no_file_to_explain_a_layer_that_a_build_has_forged() {
     let outside = job.env.path("root-2/guess");
     let inside = format!("root{}", outside.display());
     fs::create_dir_all(job.env.path(&inside).parent().unwrap()).unwrap();
-    job.env.write(&inside, &job.image.layer);
-    job.env.write("root/forged", &forged.layer);
+    job.link(&inside, &format!("root{STORE_PATH}/layer"));
+    job.env.write("root/nix/store/forged", &forged.layer);
 
     // `push` compresses the first layer, so a comparison would read it again.
     let Image { diff_id, layer_media_type, .. } = &job.image;
     let layers = json!([
         {"layer-path": outside, "diff_ids": diff_id, "mediatype": layer_media_type, "History": {}},
-        {"layer-path": "/forged", "diff_ids": diff_id, "mediatype": forged.layer_media_type, "History": {}, "digest": forged.layer_digest},
+        {"layer-path": "/nix/store/forged", "diff_ids": diff_id, "mediatype": forged.layer_media_type, "History": {}, "digest": forged.layer_digest},
     ]);
     job.env.write(
         "result",
@@ -205,18 +209,18 @@ fn attest_reads_no_file_to_explain_a_layer_that_a_build_has_forged() {
     assert_eq!(attest(), without_file);
 }
 
-/// With the default root, an image JSON outside of a Nix store can name any file.
+/// An image JSON can name each file of the store, also one of another project.
 #[test]
 fn a_refusal_reveals_nothing_about_the_content_of_a_file() {
     let job = SigningJob::new();
-    let secret = job.env.path("secret");
+    let secret = "/nix/store/secret";
     let guess = json!({"layer-path": secret, "size": 2, "diff_ids": image::digest(b"ma")});
 
     for fields in [guess, json!({"paths": [{"path": secret}]})] {
         job.write_json("result", &fields);
         let [one, other] = ["marker".to_owned(), "other".repeat(200)].map(|content| {
-            job.env.write("secret", content);
-            let refused = job.push("result", "/").exits(1).fails_with("(layer-differs)");
+            job.env.write(&format!("root{secret}"), content);
+            let refused = job.push("result", "root").exits(1).fails_with("(layer-differs)");
             (refused.stdout, refused.stderr)
         });
         assert_eq!(one, other);

@@ -43,14 +43,14 @@ fn slow_the_content_of_20000_layers_is_checked() {
 /// Pushes a store path with 3,000 `perms`. The layer is written completely, before its digest is found to differ.
 fn push_with_perms(regex: &str, file_count: usize) {
     let env = TestEnv::start();
-    fs::create_dir_all(env.path("root/app")).unwrap();
+    fs::create_dir_all(env.path("root/nix/store/app")).unwrap();
     for number in 0..file_count {
-        env.write(&format!("root/app/{number}"), "");
+        env.write(&format!("root/nix/store/app/{number}"), "");
     }
 
     let mut result: Value = serde_json::from_str(&nix2container_image("amd64").0).unwrap();
     let perms = vec![json!({"regex": regex, "mode": "0644"}); 3_000];
-    result["layers"][0]["paths"] = json!([{"path": "/app", "options": {"perms": perms}}]);
+    result["layers"][0]["paths"] = json!([{"path": "/nix/store/app", "options": {"perms": perms}}]);
     env.write("result", result.to_string());
 
     let push = ["push", "result", &env.repository(), "--store-root=root", "--dry-run"];
