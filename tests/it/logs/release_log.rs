@@ -174,20 +174,20 @@ fn a_tag_that_names_an_older_release_is_refused() {
     assert_eq!(log_env.verify("latest")["verdict"], "met");
 }
 
-/// 0.3.0 ordered `v2.0` and `v1.9` by their sequences, and did not know that `v2.1rc1` is a pre-release.
 #[test]
-fn a_tag_in_the_order_of_an_earlier_version_stays_valid() {
+fn a_rollback_is_noticed_for_each_form_of_version() {
     let log_env = ReleaseLogEnv::start();
-    for (version, sequence) in [("1.8", "10"), ("2.0", "20"), ("1.9", "30"), ("2.1rc1", "40")] {
+    for (version, sequence) in [("1.4.2", "10"), ("1.4.2.1", "20"), ("1.4.1", "30"), ("2.1rc1", "40")] {
         log_env.promote(&log_env.env.approved_version(version, sequence), &[]).exits(0);
     }
+    assert_eq!(log_env.verify("latest")["verdict"], "met");
 
-    for valid in ["2.0", "1.9", "2.1rc1"] {
-        log_env.env.move_tag_by_hand("latest", valid);
-        assert_eq!(log_env.verify("latest")["verdict"], "met", "{valid}");
+    for (version, reason) in
+        [("1.4.2", "tag-outdated"), ("1.4.1", "tag-outdated"), ("2.1rc1", "tag-prerelease")]
+    {
+        log_env.env.move_tag_by_hand("latest", version);
+        assert_eq!(log_env.refusal_reason("latest"), reason, "{version}");
     }
-    log_env.env.move_tag_by_hand("latest", "1.8");
-    assert_eq!(log_env.refusal_reason("latest"), "tag-outdated");
 }
 
 #[test]

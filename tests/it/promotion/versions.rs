@@ -90,14 +90,16 @@ fn a_prerelease_only_takes_latest_if_the_policy_has_prereleases() {
 }
 
 #[test]
-fn the_tags_that_an_earlier_version_gave_a_prerelease_stay_valid() {
-    for (git_tag, tags) in [("v1.8-rc1", ["latest", "1.8-rc1"]), ("v1.8.0rc1", ["latest", "1.8.0-rc1"])] {
+fn latest_on_a_prerelease_of_each_form_is_refused_until_a_final_release_takes_it() {
+    for (git_tag, version_tag) in [("v1.8-rc1", "1.8-rc1"), ("v1.8.0rc1", "1.8.0-rc1")] {
         let env = TestEnv::start().with_one_platform().with_quorum(1);
         let prerelease = env.candidate_with_one_vote(&format!("refs/tags/{git_tag}"), "20");
-        for tag in tags {
+        let verify = |tag| {
             env.move_tag_by_hand(tag, &prerelease.digest);
-            env.quorate(&["verify", &env.reference(tag)]).exits(0);
-        }
+            env.quorate(&["verify", &env.reference(tag)])
+        };
+        verify(version_tag).exits(0);
+        verify("latest").exits(1).fails_with("tag-prerelease");
 
         let next = env.release_with_one_vote("refs/tags/v1.7.1", "10");
         assert_eq!(env.tag_digest("latest"), Some(next.digest));

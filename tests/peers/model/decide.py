@@ -1192,9 +1192,8 @@ class Commits:
             return False
 
         def may_keep(ref: str | None) -> bool:
-            """README.md, "Versions in checks"."""
-            version = version_of(ref, self.rule.git_tags)
-            return version is None or self.rule.git_tags is None and len(version.numbers) != 3
+            """The build of a branch keeps its tag, also if its commit is a pre-release."""
+            return version_of(ref, self.rule.git_tags) is None
 
         return self.promotes or tag.by_version or not cast.states(may_keep, n)
 
@@ -1205,9 +1204,7 @@ class Commits:
 
         def counts(ref: str | None) -> bool:
             version = version_of(ref, self.rule.git_tags)
-            if version is None or not version.early:
-                return True
-            return not self.promotes and self.rule.git_tags is None and len(version.numbers) != 3
+            return version is None or not version.early
 
         return not (g.accepted_by(tag).states(counts, for_refs) and g.states(counts, g.enough(self.rule, tag)))
 

@@ -196,17 +196,13 @@ impl<'a> ReleaseLogQuery<'a> {
         let rules = self.image_rules_for_tag(tag);
         // A newer release has a greater order, and `None` is less than any order.
         let current_order = [self.verdict, verdict]
-            .map(|verdict| ComparedRelease::new(verdict.approval()?).release_order_for(tag))
             .into_iter()
+            .filter_map(Verdict::approval)
+            .flat_map(|approval| {
+                [ComparedRelease::new(approval).release_order_for(tag), approval.release_order_under(tag)]
+            })
             .max()
             .flatten();
-
-        let current_binding_order = [self.verdict, verdict]
-            .into_iter()
-            .filter_map(|verdict| {
-                verdict.approval()?.release_order_under(tag).map(|order| to_binding_order(&rules, order))
-            })
-            .max();
 
         let mut by_image: BTreeMap<Digest, NewerLogEntry<'l>> = BTreeMap::new();
         for release in
@@ -216,8 +212,7 @@ impl<'a> ReleaseLogQuery<'a> {
                 continue;
             }
 
-            let order = find_logged_order(&rules, release, tag)
-                .filter(|order| Some(to_binding_order(&rules, order.clone())) > current_binding_order);
+            let order = find_logged_order(&rules, release, tag);
             let order_to_beat = by_image
                 .get(&release.index_digest())
                 .map(|entry| &entry.release_order)
@@ -345,11 +340,6 @@ pub(super) fn find_logged_order(
     rules
         .iter()
         .find_map(|rule| rule.release_order_for(tag, build, release.sequence(), release.quorum().into()))
-}
-
-/// The tags that 0.3.0 wrote stay valid. So a release must also be newer by the versions that are binding.
-pub(super) fn to_binding_order(rules: &[&ImageRule], (version, sequence): ReleaseOrder) -> ReleaseOrder {
-    (version.filter(|version| rules.iter().any(|rule| rule.git_tags.is_binding(version))), sequence)
 }
 
 /// Whether `tag` would move from the current release to the release of a newer entry, and not back.

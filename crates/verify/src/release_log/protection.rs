@@ -5,7 +5,7 @@
 
 use quorate_types::oci::Tag;
 
-use super::check::{ReleaseLogQuery, find_logged_order, to_binding_order};
+use super::check::{ReleaseLogQuery, find_logged_order};
 use super::{ReleaseLog, ReleaseRecord};
 use crate::policy::plan::compared_release::ComparedRelease;
 use crate::policy::{Approval, TagKind};
@@ -28,10 +28,7 @@ impl ReleaseLogQuery<'_> {
         let rules = self.image_rules_for_tag(tag);
         let counts_for_tag = |release: &ReleaseRecord| {
             release.contains_image(approval.digest())
-                && find_logged_order(&rules, release, tag).is_some_and(|order| {
-                    order >= voted_order
-                        && to_binding_order(&rules, order) >= to_binding_order(&rules, voted_order.clone())
-                })
+                && find_logged_order(&rules, release, tag).is_some_and(|order| order >= voted_order)
         };
 
         let logged = self.select_own_releases(log, log.releases(), &rules);

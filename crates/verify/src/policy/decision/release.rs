@@ -74,8 +74,8 @@ pub(crate) enum Maturity {
     /// The commit has a final version, or no version.
     Regular,
     Prerelease,
-    /// A pre-release that keeps a tag such as `latest`, but does not get one. It also has a quorum as the build of a
-    /// branch, or its version is not [binding](crate::policy::model::version::GitTagTemplate::is_binding).
+    /// A pre-release that keeps a tag such as `latest`, but does not get one. It also has a quorum of votes without a version, as
+    /// the build of a branch does, and a further vote must not take that approval away.
     PrereleaseThatKeepsTags,
 }
 
@@ -86,8 +86,6 @@ pub(crate) enum Maturity {
 pub(crate) enum RegularQuorum {
     /// They have the quorum, or the tag accepts pre-releases.
     Met,
-    /// The quorum needs a pre-release that is not [binding](crate::policy::model::version::GitTagTemplate::is_binding).
-    OnlyInChecks,
     Missing,
 }
 

@@ -131,20 +131,12 @@ impl<'a> ReleaseFinder<'a> {
         let has_accepted_ref = accepted.has_quorum(quorum_for_refs, |_| true);
 
         // In a check, the caller's higher quorum may include votes for git refs that the rule does not accept.
-        let has_quorum_without = |is_prerelease: fn(&GitTagTemplate, &str) -> bool| {
-            let is_regular = |vote: &CountedVote<'_>| {
-                vote.git_ref.is_none_or(|git_ref| !is_prerelease(&self.rule.git_tags, git_ref))
-            };
-            accepted.has_quorum(quorum_for_refs, is_regular) && counted.has_quorum(quorum, is_regular)
+        let is_regular = |vote: &CountedVote<'_>| {
+            vote.git_ref.is_none_or(|git_ref| !self.rule.git_tags.is_prerelease(git_ref))
         };
-        let regular_quorum =
-            if rule.accepts_prereleases() || has_quorum_without(GitTagTemplate::is_prerelease) {
-                RegularQuorum::Met
-            } else if has_quorum_without(GitTagTemplate::is_binding_prerelease) {
-                RegularQuorum::OnlyInChecks
-            } else {
-                RegularQuorum::Missing
-            };
+        let is_met = rule.accepts_prereleases()
+            || accepted.has_quorum(quorum_for_refs, is_regular) && counted.has_quorum(quorum, is_regular);
+        let regular_quorum = if is_met { RegularQuorum::Met } else { RegularQuorum::Missing };
 
         TagRuleFacts {
             rule: rule.clone(),
@@ -202,7 +194,6 @@ impl<'a> ReleaseFinder<'a> {
     fn find_maturity(&self, rule: &TagRule, votes: &JudgedGroup<'_>) -> Maturity {
         let (votes, quorum) = self.votes_that_restrict_tags(rule, votes);
         let votes = votes.accepted_by(rule);
-        let git_tags = &self.rule.git_tags;
 
         let versions = votes.confirmed_versions(quorum);
         let is_prerelease = if versions.is_empty() {
@@ -217,10 +208,8 @@ impl<'a> ReleaseFinder<'a> {
             return Maturity::Regular;
         }
 
-        let may_have_tags = votes.has_quorum(quorum, |vote| {
-            let version = vote.git_ref.and_then(|git_ref| git_tags.parse_version(git_ref));
-            version.is_none_or(|version| !git_tags.is_binding(&version))
-        });
+        let may_have_tags =
+            votes.has_quorum(quorum, |vote| vote.git_ref.is_none_or(|name| self.lacks_version(name)));
         if may_have_tags { Maturity::PrereleaseThatKeepsTags } else { Maturity::Prerelease }
     }
 

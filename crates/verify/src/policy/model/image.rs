@@ -48,7 +48,7 @@ impl AgreementLevel {
 }
 
 /// The requirements for a release of an image.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImageRule {
     pub(in crate::policy) pattern: RepositoryPattern,
     pub(in crate::policy) accepted_names: BTreeSet<Repository>,
@@ -259,7 +259,7 @@ impl ImageRule {
         sequence >= self.min_sequence
     }
 
-    /// The version in the name of an immutable `tag`, as far as it has one, and the binding version in a git ref.
+    /// The version in the name of an immutable `tag`, as far as it has one, and the version in a git ref.
     pub fn tag_and_ref_versions(
         &self,
         tag: &Tag,
@@ -273,7 +273,7 @@ impl ImageRule {
                 .parse_version_in_tag(tag),
         };
         let stated = git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref));
-        Some((in_tag?, stated.filter(|version| self.git_tags.is_binding(version))))
+        Some((in_tag?, stated))
     }
 
     /// The quorum that `purpose` requires. For several tags it is the strictest one. A tag without a rule

@@ -28,7 +28,7 @@ fn promote(rules: &str, image: &SampleImage, tags: &str) -> Verdict {
 }
 
 #[test]
-fn a_prerelease_only_keeps_latest_as_the_build_of_a_branch_or_with_a_version_of_python() {
+fn a_prerelease_only_keeps_latest_as_the_build_of_a_branch() {
     let rules = "tag = [{ name = '{major}.{minor}', rule = 'newest' }, { name = 'latest', rule = 'newest' }]";
     let prerelease = "a v1.5.0-rc.1 v1.5.0-rc.1";
     for (commits, tag, refusal) in [
@@ -36,7 +36,7 @@ fn a_prerelease_only_keeps_latest_as_the_build_of_a_branch_or_with_a_version_of_
         (&[prerelease, "a main"], "latest", Some(Reason::TagPrerelease)),
         (&[prerelease, "a main main"], "latest", None),
         (&[prerelease, "a main main"], "1.5", Some(Reason::TagPrerelease)),
-        (&["a v1.5.0rc1 v1.5.0rc1"], "latest", None),
+        (&["a v1.5.0rc1 v1.5.0rc1"], "latest", Some(Reason::TagPrerelease)),
     ] {
         assert_eq!(verify(rules, commits, tag), refusal, "{tag} of {commits:?}");
     }
@@ -73,12 +73,11 @@ fn latest_needs_its_quorum_from_votes_that_state_no_prerelease() {
         (&["a main main v2.0.0-rc.1"], None, "written"),
         (&["a main v2.0.0", "a - v2.0.0-rc.1"], None, "written"),
         (&["a v2.0.0 v2.0.0", "a v2.0.0-rc.1 v2.0.0-rc.1"], None, "written"),
-        // These versions are not binding.
-        (&["a v2026.03.16-1 v2026.03.16-1"], None, "tag-prerelease"),
-        (&["a v1.5-2 v1.5-2"], None, "tag-prerelease"),
-        (&["a viewer-v1.5.0-rc.1 viewer-v1.5.0-rc.1"], None, "tag-prerelease"),
-        (&["a main viewer-v1.5.0-rc.1"], None, "short"),
-        (&["a main v1.5.0rc1"], None, "short"),
+        (&["a v2026.03.16-1 v2026.03.16-1"], REFUSED, "tag-prerelease"),
+        (&["a v1.5-2 v1.5-2"], REFUSED, "tag-prerelease"),
+        (&["a viewer-v1.5.0-rc.1 viewer-v1.5.0-rc.1"], REFUSED, "tag-prerelease"),
+        (&["a main viewer-v1.5.0-rc.1"], REFUSED, "short"),
+        (&["a main v1.5.0rc1"], REFUSED, "short"),
         (&["a main viewer-v1.5.0"], None, "written"),
     ] {
         assert_eq!(verify("", votes, "latest"), check, "{votes:?}");

@@ -168,11 +168,21 @@ fn a_repository_without_releases_of_its_own_follows_its_source() {
     assert_eq!(find_newer(V142, &[tagged, new, of_another_project("other", V143)]), [1]);
 }
 
-/// 0.3.0 ordered these releases by sequence, and the tags that it wrote stay valid.
 #[test]
-fn a_version_of_two_numbers_is_only_newer_with_a_higher_sequence() {
-    for (commit, is_newer) in [("3 v1.5 v1.5", true), ("2 v1.5 v1.5", false), ("1 v1.5 v1.5", false)] {
-        assert_eq!(find_newer("2 v1.4 v1.4", &[logged("new", commit)]) == [0], is_newer, "{commit}");
+fn a_higher_version_of_each_form_is_newer_whatever_its_sequence_is() {
+    for (current, commit, is_newer) in [
+        ("2 v1.4 v1.4", "3 v1.5 v1.5", true),
+        ("2 v1.4 v1.4", "1 v1.5 v1.5", true),
+        ("2 v1.4.2 v1.4.2", "3 v1.4.2.1 v1.4.2.1", true),
+        ("2 v1.4.2 v1.4.2", "3 v1.5 v1.5", true),
+        ("2 v1.4.2.1 v1.4.2.1", "3 v1.4.2 v1.4.2", false),
+        ("2 v1.4.2 v1.4.2", "3 v1.5.0rc1 v1.5.0rc1", false),
+    ] {
+        assert_eq!(
+            find_newer(current, &[logged("new", commit)]) == [0],
+            is_newer,
+            "{commit} after {current}"
+        );
     }
 }
 

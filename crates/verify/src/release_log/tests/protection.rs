@@ -34,8 +34,7 @@ fn only_an_entry_of_the_image_with_at_least_its_position_protects_a_tag() {
         (V142, ("app", "3 v1.5.0 v1.5.0"), "logged"),
         (V142, ("other", "3 v1.5.0 v1.5.0"), "refs/tags/v1.4.2"),
         (V142, ("app", MAIN), "refs/tags/v1.4.2"),
-        // A version of two numbers orders releases, but is not binding.
-        (V142, ("app", "2 v1.5 v1.5"), "refs/tags/v1.4.2"),
+        (V142, ("app", "2 v1.5 v1.5"), "logged"),
         ("2 v1.5 v1.5", ("app", "2 v1.4 v1.4"), "refs/tags/v1.5"),
     ] {
         assert_eq!(

@@ -58,27 +58,12 @@ impl GitTagTemplate {
         before.bytes().zip(prefix.bytes()).all(is_same).then_some(rest)
     }
 
-    /// Whether a check may refuse a mutable tag because of this version. 0.3.0 ordered releases only by these
-    /// versions, and the tags that it wrote stay valid.
-    ///
-    /// For example, `verify` refuses `latest` on 1.5.0-rc.1. It accepts `latest` on `1.5.0rc1`, in which 0.3.0 saw no
-    /// pre-release, although `promote` no longer moves the tag there.
-    pub(crate) fn is_binding(&self, version: &ReleaseVersion) -> bool {
-        if self.0.is_some() { !version.is_python_prerelease() } else { version.is_semver() }
-    }
-
-    /// Whether a git ref is a pre-release for `promote`. That includes git tags that have another form than this one.
+    /// Whether a git ref is a pre-release. That includes git tags that have another form than this one.
     pub(crate) fn is_prerelease(&self, git_ref: &str) -> bool {
         match self.parse_version(git_ref) {
             Some(version) => version.is_prerelease(),
             None => git_ref.strip_prefix("refs/tags/").is_some_and(Self::ends_in_prerelease),
         }
-    }
-
-    /// Whether a git ref is a pre-release for checks.
-    pub(crate) fn is_binding_prerelease(&self, git_ref: &str) -> bool {
-        self.parse_version(git_ref)
-            .is_some_and(|version| version.is_prerelease() && self.is_binding(&version))
     }
 
     /// Whether the higher of two versions is the newer one. Without `git_tags`, dates may be nightly builds, or the
@@ -210,20 +195,6 @@ mod tests {
         }
         for bad in ["", "v", "v*", "{version}{version}", "{version} "] {
             assert_eq!(GitTagTemplate::parse(bad), None, "{bad}");
-        }
-    }
-
-    #[test]
-    fn git_tags_makes_each_version_binding_except_for_python_prereleases() {
-        let forms = [GitTagTemplate::default(), GitTagTemplate::parse("v{version}").unwrap()];
-        for (version, expected) in
-            [("1.5.0-rc.1", [true, true]), ("1.5", [false, true]), ("1.5.0rc1", [false, false])]
-        {
-            assert_eq!(
-                forms.each_ref().map(|form| form.is_binding(&parse_version(version))),
-                expected,
-                "{version}"
-            );
         }
     }
 
