@@ -34,7 +34,7 @@ pub(super) struct BuildArgs {
     /// Commit of the build [default: of the CI job and the checkout]
     ///
     /// The default needs a checkout without changes, at the commit of the CI job. The option also overrides the tag of
-    /// the candidate, the git tag in `--ref`, and the revision label of the image, if they name another commit.
+    /// the candidate, the git tag in `--ref`, and the revision label of the image, if they name another commit or version.
     #[arg(long, value_name = "COMMIT", env = "QUORATE_COMMIT")]
     commit: Option<CommitHash>,
     /// Number that orders the releases [default: the commit time, in seconds since 1970]
@@ -82,7 +82,8 @@ pub(super) struct BuildArgs {
     closure_manifest: Vec<PerSystem<PathBuf>>,
     /// Binary caches of the build, as `nix config show substituters` prints them
     ///
-    /// No variable sets this option.
+    /// `attest` refuses a result that Nix has downloaded, unless this option names its cache or remote builder. The same applies
+    /// to inputs that are not from cache.nixos.org. No variable sets this option.
     // An empty variable would state that there were none.
     #[arg(long, value_name = "URLS")]
     substituters: Option<String>,

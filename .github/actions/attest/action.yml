@@ -32,6 +32,9 @@ inputs:
   target:
     description: The name of the build target. It must be the same for all systems
     default: ""
+  substituters:
+    description: The binary caches of the build. `attest` needs them if Nix has downloaded the result, or an input from your own cache
+    default: ""
   key:
     description: >-
       The builder's private key, as a file or as `env:NAME` for an environment variable. If empty, the action signs with
@@ -96,6 +99,7 @@ runs:
         DIGESTS: ${{ inputs.digests }}
         SYSTEM: ${{ inputs.system }}
         BUILD_TARGET: ${{ inputs.target }}
+        SUBSTITUTERS: ${{ inputs.substituters }}
         KEY: ${{ inputs.key }}
         POLICY: ${{ inputs.policy }}
         BUNDLE_OUT: ${{ inputs.bundle-out }}
@@ -123,6 +127,7 @@ runs:
           ${DIGESTS:+"--digests=$DIGESTS"} \
           ${SYSTEM:+"--platform=$SYSTEM"} \
           ${BUILD_TARGET:+"--target=$BUILD_TARGET"} \
+          ${SUBSTITUTERS:+"--substituters=$SUBSTITUTERS"} \
           ${KEY:+"--key=$KEY"} \
           ${POLICY:+"--policy=$POLICY"} \
           ${BUNDLE_OUT:+"--vote-out=$BUNDLE_OUT"} \

@@ -113,9 +113,12 @@ pub struct BuildMismatch {
 impl BuildMismatch {
     /// Whether the pushed image is broken or unsupported, so that it is not known whether the build differs from it.
     pub fn is_unusable_image(&self) -> bool {
-        use BuildMismatchCode::{ConfigDiffers, Equivocation, LayerDiffers, LayersDiffer, PlatformDiffers};
+        use BuildMismatchCode::{
+            ConfigDiffers, Equivocation, LayerDiffers, LayersDiffer, NarHashDiffers, PlatformDiffers,
+        };
 
-        let differences = [ConfigDiffers, PlatformDiffers, LayersDiffer, LayerDiffers, Equivocation];
+        let differences =
+            [ConfigDiffers, PlatformDiffers, LayersDiffer, LayerDiffers, NarHashDiffers, Equivocation];
         !differences.map(BuildMismatchCode::code).contains(&self.reason)
     }
 }

@@ -1,14 +1,16 @@
 //! Finds the parts of a Nix result that this machine has downloaded instead of built.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use quorate_system::process::{ProgramRun, keep_only_variables, new_command};
+use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
-use crate::tree::{is_store_path, resolve_store_path};
+use crate::tree::resolve_store_path;
 
+const NIXOS_CACHE_URL: &str = "https://cache.nixos.org";
 /// The name of the key of cache.nixos.org. All builders take the packages of nixpkgs from there.
 const NIXOS_CACHE_KEY_NAME: &str = "cache.nixos.org-1";
 /// Keeps the arguments of a program below the limit of the kernel.
@@ -16,33 +18,80 @@ const PATHS_PER_CALL: usize = 1_000;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_OUTPUT_BYTES: usize = 16 << 20;
 
-/// A warning if `result` is in the Nix store, and Nix did not build it or one of its inputs on this machine.
-pub async fn describe_downloaded_paths(result: &Path) -> Option<String> {
-    const REMEDY: &str = "A vote for a download confirms nothing, so use `quorate rebuild`, which builds in a store of its own";
-
-    let resolved = resolve_store_path(result).ok()?;
-    let store_path = resolved.ancestors().find(|path| is_store_path(path))?.to_str()?;
-    let result = result.display();
-
-    let problem = match list_downloaded_paths(store_path).await.as_deref() {
-        Ok([]) => return None,
-        Ok(paths) if paths.iter().any(|path| path == store_path) => {
-            format!(
-                "this machine did not build `{result}`: Nix downloaded it from a cache or a remote builder"
-            )
-        }
-        Ok([first, others @ ..]) => {
-            let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-            format!(
-                "`{result}` has inputs that Nix downloaded from another source than cache.nixos.org: {first}{more}"
-            )
-        }
-        Err(why) => format!("it is not known whether this machine built `{result}`: {why}"),
-    };
-    Some(to_printable_line(&format!("{problem}. {REMEDY}")))
+/// A store path that this machine has not built.
+#[derive(Debug, PartialEq, Eq)]
+struct DownloadedPath {
+    path: String,
+    is_from_nixos_cache: bool,
 }
 
-async fn list_downloaded_paths(result: &str) -> Result<Vec<String>, String> {
+/// Refuses a `result` in this machine's Nix store, if Nix has downloaded it or one of its inputs from a cache that the vote
+/// does not state. `stated_caches` is the value of `--substituters`.
+///
+/// Nix does not record the address of a download. So each other cache than cache.nixos.org stands for all others.
+///
+/// # Errors
+/// Also if Nix does not answer, unless the builder has stated its caches.
+pub async fn refuse_unstated_downloads(result: &Path, stated_caches: Option<&str>) -> Result<(), Error> {
+    const EXPLICIT_WAY: &str =
+        "name the cache or remote builder with `--substituters URL`. The vote then states it";
+
+    let Some(store_path) = find_path_in_own_store(result) else { return Ok(()) };
+    let result = result.display();
+
+    let mut downloaded = match list_downloaded_paths(&store_path).await {
+        Ok(downloaded) => downloaded,
+        Err(_) if stated_caches.is_some() => return Ok(()),
+        Err(why) => {
+            let problem =
+                format!("nothing was signed: it is not known whether this machine built `{result}`");
+            return Err(Error::undecided(to_printable_line(&problem))
+                .caused_by(to_printable_line(&why))
+                .hint("let this user run `nix-store --query`, or state the caches of the build with `--substituters`"));
+        }
+    };
+    downloaded.retain(|download| !download.is_stated_in(stated_caches.unwrap_or_default()));
+
+    let problem = match &downloaded[..] {
+        [] => return Ok(()),
+        all if all.iter().any(|download| download.path == store_path) => {
+            format!(
+                "this machine did not build `{result}`. Nix downloaded it from a cache or a remote builder"
+            )
+        }
+        [first, others @ ..] => {
+            let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+            format!(
+                "`{result}` has inputs that Nix downloaded from another source than cache.nixos.org: {}{more}",
+                first.path
+            )
+        }
+    };
+    Err(Error::invalid_request(to_printable_line(&format!("nothing was signed: {problem}"))).hint(format!(
+        "a vote for a download confirms nothing, so use `quorate rebuild`, which builds in a store of its own. If only you \
+         can write to that source, {EXPLICIT_WAY}"
+    )))
+}
+
+impl DownloadedPath {
+    fn is_stated_in(&self, caches: &str) -> bool {
+        caches.split_whitespace().any(|cache| {
+            let address = cache.split_once('?').map_or(cache, |(address, _)| address);
+            (address.trim_end_matches('/') == NIXOS_CACHE_URL) == self.is_from_nixos_cache
+        })
+    }
+}
+
+/// The store path that contains `result`. `None` for a copy of a store, such as the result that another job has handed over.
+fn find_path_in_own_store(result: &Path) -> Option<String> {
+    let store = std::env::var_os("NIX_STORE_DIR").map_or_else(|| "/nix/store".into(), PathBuf::from);
+    let store = store.canonicalize().ok()?;
+
+    let resolved = resolve_store_path(result).ok()?;
+    Some(resolved.ancestors().find(|path| path.parent() == Some(&store))?.to_str()?.to_owned())
+}
+
+async fn list_downloaded_paths(result: &str) -> Result<Vec<DownloadedPath>, String> {
     // A compressed archive refers to no store path, so only its derivation names the inputs. The store may lack the
     // derivation.
     let deriver = run_nix("nix-store", &["--query", "--deriver", result]).await?;
@@ -56,22 +105,25 @@ async fn list_downloaded_paths(result: &str) -> Result<Vec<String>, String> {
     for paths in closure.chunks(PATHS_PER_CALL) {
         let query = ["--extra-experimental-features", "nix-command", "path-info", "--offline", "--sigs"];
         let lines = run_nix("nix", &[&query, paths].concat()).await?;
-        downloaded
-            .extend(lines.lines().filter_map(|line| parse_downloaded_path(line, result)).map(str::to_owned));
+        downloaded.extend(lines.lines().filter_map(|line| parse_downloaded_path(line, result)));
     }
     Ok(downloaded)
 }
 
 /// Reads a line of `nix path-info --sigs`: the path, `ultimate` if it was built here, its content address, and its
 /// signatures. An input may also be a source, or come from cache.nixos.org.
-fn parse_downloaded_path<'a>(line: &'a str, result: &str) -> Option<&'a str> {
+fn parse_downloaded_path(line: &str, result: &str) -> Option<DownloadedPath> {
     let mut words = line.split_whitespace();
     let path = words.next()?;
+    let marks: Vec<&str> = words.filter_map(|word| word.split(':').next()).collect();
 
     let accepted: &[&str] =
         if path == result { &["ultimate"] } else { &["ultimate", "ca", NIXOS_CACHE_KEY_NAME] };
-    let is_accepted = words.filter_map(|word| word.split(':').next()).any(|mark| accepted.contains(&mark));
-    (!is_accepted).then_some(path)
+    let is_accepted = marks.iter().any(|mark| accepted.contains(mark));
+    (!is_accepted).then(|| DownloadedPath {
+        path: path.to_owned(),
+        is_from_nixos_cache: marks.contains(&NIXOS_CACHE_KEY_NAME),
+    })
 }
 
 async fn run_nix(program: &str, arguments: &[&str]) -> Result<String, String> {
@@ -118,6 +170,24 @@ mod tests {
                 is_downloaded_input,
                 "{marks}"
             );
+        }
+    }
+
+    #[test]
+    fn the_usual_cache_does_not_stand_for_another_one() {
+        for (caches, expected) in [
+            ("", [false, false]),
+            ("https://cache.nixos.org/", [true, false]),
+            ("https://cache.nixos.org?priority=10", [true, false]),
+            ("ssh-ng://builder.example", [false, true]),
+            ("https://cache.nixos.org https://acme.cachix.org", [true, true]),
+        ] {
+            let is_stated = |marks: &str| {
+                parse_downloaded_path(&format!("/nix/store/x {marks}"), "/nix/store/x")
+                    .unwrap()
+                    .is_stated_in(caches)
+            };
+            assert_eq!(["cache.nixos.org-1:c2ln", "acme-1:c2ln"].map(is_stated), expected, "{caches}");
         }
     }
 }

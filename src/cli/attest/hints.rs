@@ -81,6 +81,8 @@ impl AttestSettings<'_> {
             "the pushed image cannot be checked"
         } else if main.reason == BuildMismatchCode::Equivocation.code() {
             "the build differs from an earlier vote of this builder"
+        } else if main.reason == BuildMismatchCode::NarHashDiffers.code() {
+            "the build differs from the vote of another builder"
         } else {
             "the build differs from the pushed image"
         };
@@ -95,7 +97,10 @@ impl AttestSettings<'_> {
             )));
         }
 
-        if main.reason == BuildMismatchCode::Equivocation.code() {
+        if [BuildMismatchCode::Equivocation, BuildMismatchCode::NarHashDiffers]
+            .map(BuildMismatchCode::code)
+            .contains(&main.reason)
+        {
             return Some(error.hint_policy_change(main.hint));
         }
 

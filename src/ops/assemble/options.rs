@@ -178,7 +178,7 @@ impl AssembleOptions<'_> {
 
 /// Whether a tag is a version, or the candidate of one, such as `git-v1.4.2`.
 fn is_for_version(tag: &Tag, rules: &[&ImageRule]) -> bool {
-    let is_candidate = rules.iter().any(|rule| parse_version_in_candidate_tag(tag, rule).is_some())
+    let is_candidate = rules.iter().any(|rule| parse_version_in_candidate_tag(tag, &rule.git_tags).is_some())
         && NixSystem::from_tag_suffix(tag.as_str()).is_none();
     is_candidate || find_tag_role(tag, rules) == TagRole::Version
 }

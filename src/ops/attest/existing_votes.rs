@@ -47,14 +47,10 @@ impl ExistingVotes {
         self.failure.is_none() && votes.iter().all(PreparedVote::has_read_all_votes)
     }
 
-    /// The bundles of quorate's own types, without a check of their signatures.
-    pub(super) fn parse_bundles(&self) -> Vec<Bundle> {
-        self.bundles.iter().filter_map(|bytes| Bundle::parse(bytes).ok()).collect()
-    }
-
-    /// The statements of [`Self::parse_bundles`].
+    /// The statements of quorate's own types, without a check of their signatures.
     pub(super) fn list_statements(&self) -> Vec<Statement> {
-        self.parse_bundles().iter().map(|bundle| bundle.statement().clone()).collect()
+        let bundles = self.bundles.iter().filter_map(|bytes| Bundle::parse(bytes).ok());
+        bundles.map(|bundle| bundle.statement().clone()).collect()
     }
 
     pub(super) fn verify(&self, policy: &Policy, trusts: &NamedTrusts) -> ImageEvidence {

@@ -25,10 +25,11 @@ mod vote_ref;
 
 use quorate_clients::registry::Registry;
 use quorate_report::attest::AttestOutcome;
-use quorate_storage::store_origin::describe_downloaded_paths;
+use quorate_storage::store_origin::refuse_unstated_downloads;
 use quorate_system::messages::Messages;
-use quorate_types::error::Error;
+use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::Repository;
+use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
@@ -38,6 +39,7 @@ pub(crate) use self::new_votes::sign_new_votes;
 use self::new_votes::sign_votes_for_inputs;
 use self::own_builds::OwnBuilds;
 pub(crate) use self::request::{VoteContext, VoteOptions, VoteRequest, needs_contract_signature};
+use self::stated_build::StatedBuild;
 use self::uncounted_votes::VoteJudge;
 use self::vote_content::VoteInputs;
 
@@ -49,13 +51,9 @@ pub(crate) async fn attest_own_builds(
     messages: &impl Messages,
 ) -> Result<Vec<AttestOutcome>, Error> {
     let registry = context.registry;
-    for path in own.inputs.stated.list_result_paths() {
-        if let Some(warning) = describe_downloaded_paths(path).await {
-            messages.warn(&warning);
-        }
-    }
-
     let request = own.to_vote_request(context)?;
+    refuse_downloads(&own.inputs.stated, &request, messages).await?;
+
     let repository = &request.image.repository;
     let image = own.fetch_image().await?;
     own.check_platforms_of_digest_folder(&image)?;
@@ -71,6 +69,23 @@ pub(crate) async fn attest_own_builds(
     Ok(outcomes)
 }
 
+/// A failed search for a wrong input stops no dissent (invariant 38).
+async fn refuse_downloads(
+    stated: &StatedBuild,
+    request: &VoteRequest,
+    messages: &impl Messages,
+) -> Result<(), Error> {
+    for path in stated.list_result_paths() {
+        match refuse_unstated_downloads(path, stated.substituters.as_deref()).await {
+            Err(error) if error.kind() == ErrorKind::Undecided && request.options.record_dissent => {
+                messages.warn(&format!("it is not known whether this machine built `{}`", path.display()));
+            }
+            checked => checked?,
+        }
+    }
+    Ok(())
+}
+
 /// Compares each built image that differs with the pushed image. The refusal stays if that fails.
 async fn explain_mismatches(
     registry: &Registry,
@@ -81,8 +96,8 @@ async fn explain_mismatches(
 ) {
     for outcome in outcomes {
         let AttestOutcome::Differs(mismatch) = outcome else { continue };
-        // The images of two commits are expected to differ.
-        if mismatch.other_commit.is_some() {
+        // The images of two commits are expected to differ, and another narHash belongs to an equal image.
+        if mismatch.other_commit.is_some() || mismatch.reason == BuildMismatchCode::NarHashDiffers.code() {
             continue;
         }
         let Some(built) = inputs.find_built_image(mismatch.system) else { continue };

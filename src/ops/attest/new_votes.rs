@@ -6,11 +6,12 @@ use futures_util::future::{join, join_all, try_join_all};
 use quorate_clients::registry::{CollectedBundles, RawManifest, Registry};
 use quorate_report::attest::{AttestOutcome, BuildMismatch};
 use quorate_storage::layer_cache::LayerCache;
+use quorate_storage::pushed_config::hash_image_id;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::{AcceptedSigner, BuildPredicate, NamedTrusts, Statement, StatementClaim};
-use quorate_verify::policy::Policy;
+use quorate_verify::policy::{AgreementLevel, Policy};
 use quorate_verify::release_log::release::hash_image_leaf;
 
 use super::address::join_existing_votes;
@@ -20,7 +21,7 @@ use super::dissent_check::{DissentCheck, find_other_commit};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::existing_votes::ExistingVotes;
 use super::new_bundle::{sign_and_store_vote, write_bundle_file};
-use super::other_nar_hash::describe_other_nar_hashes;
+use super::other_nar_hash::list_other_nar_hashes;
 use super::own_builds::OwnBuilds;
 use super::prepared_vote::PreparedVote;
 use super::request::{VoteContext, VoteRequest};
@@ -96,14 +97,33 @@ pub(super) async fn sign_votes_for_inputs(
     if !mismatches.is_empty() {
         return Ok(Box::pin(report_mismatches(registry, request, mismatches, policy, &load_trusts)).await);
     }
-    if request.options.record_dissent && prepared_votes.is_empty() {
-        return Err(Error::invalid_request("there is nothing to dissent from: the image matches the build")
-            .hint("leave out `--record-dissent` to attest it"));
+    let has_other_image = prepared_votes.iter().any(|vote| vote.statement.claim != StatementClaim::Build);
+    if request.options.record_dissent {
+        prepared_votes.retain(|vote| !has_other_image || vote.statement.claim != StatementClaim::Build);
+        require_dissent(&prepared_votes)?;
     }
 
     let signer = signing_key?.to_signer();
     let with_addresses = policy.filter(|_| !request.keeps_address);
     let existing = &Box::pin(ExistingVotes::fetch(registry, request, &prepared_votes, with_addresses)).await;
+
+    // `rebuild` has its own rule for narHashes (invariant 57).
+    let mut other_nar_hashes = match policy
+        .filter(|_| inputs.is_some() && request.agreement == AgreementLevel::Build)
+    {
+        Some(policy) => {
+            Box::pin(list_other_nar_hashes(&prepared_votes, existing, policy, &signer, &load_trusts)).await?
+        }
+        None => Vec::new(),
+    };
+    if request.options.record_dissent && !has_other_image {
+        let disputed: Vec<_> = other_nar_hashes.drain(..).map(|mismatch| mismatch.system).collect();
+        prepared_votes.retain(|vote| disputed.contains(&vote.statement.build.system));
+        require_dissent(&prepared_votes).map_err(|nothing| existing.failure.clone().unwrap_or(nothing))?;
+        messages
+            .note("the image is equal, so the dissent is a vote with another narHash. It blocks the release");
+    }
+
     Box::pin(join_existing_votes(
         request,
         &mut prepared_votes,
@@ -115,7 +135,7 @@ pub(super) async fn sign_votes_for_inputs(
     ))
     .await;
 
-    if request.options.record_dissent {
+    if has_other_image {
         let by_digest = request.image.repository.at_digest(image.digest);
         let check =
             DissentCheck { request, by_digest, dissents: &prepared_votes, existing, policy, signer: &signer };
@@ -127,15 +147,20 @@ pub(super) async fn sign_votes_for_inputs(
     let own_votes =
         OwnVoteRules { signers: &[(&may_sign, signing.trust)], agreement: request.agreement, judge };
 
-    let nar_hash_warning =
-        inputs.and_then(|_| describe_other_nar_hashes(&prepared_votes, existing, request.agreement, policy));
-
     let mut to_sign = Vec::new();
     let mut reports = Vec::new();
     let mut differences = Vec::new();
     for prepared in prepared_votes {
         match find_earlier_vote(&prepared.attached_votes, own_votes, &prepared.statement) {
-            EarlierVote::Absent => to_sign.push((prepared, None)),
+            EarlierVote::Absent => {
+                let system = prepared.statement.build.system;
+                differences.extend(
+                    other_nar_hashes
+                        .extract_if(.., |other| other.system == system)
+                        .map(AttestOutcome::Differs),
+                );
+                to_sign.push((prepared, None));
+            }
             EarlierVote::Same(earlier) if request.options.sign_again => {
                 to_sign.push((prepared, Some(earlier)));
             }
@@ -152,9 +177,6 @@ pub(super) async fn sign_votes_for_inputs(
     }
     if !differences.is_empty() {
         return Ok(differences);
-    }
-    if let Some(warning) = &nar_hash_warning {
-        messages.warn(warning);
     }
 
     let (to_sign, earlier_votes): (Vec<_>, Vec<_>) = to_sign.into_iter().unzip();
@@ -179,6 +201,14 @@ pub(super) async fn sign_votes_for_inputs(
         reports.push(report);
     }
     Ok(reports)
+}
+
+fn require_dissent(dissents: &[PreparedVote]) -> Result<(), Error> {
+    if dissents.is_empty() {
+        return Err(Error::invalid_request("there is nothing to dissent from: the image matches the build")
+            .hint("leave out `--record-dissent` to attest it"));
+    }
+    Ok(())
 }
 
 /// If a build differs, the errors of the other platforms become warnings. Otherwise, the author of a candidate could avoid a
@@ -246,9 +276,15 @@ async fn prepare_vote(
         Box::pin(check.run(registry, mismatch, messages)).await?;
     }
 
+    // A build that has only left its image ID has no narHash of its own.
+    let may_dispute_nar_hash = inputs.is_some()
+        && request.agreement == AgreementLevel::Build
+        && build.content.nar_hash != hash_image_id(build.content.config_digest);
     let claim = match mismatch {
         Some(_) => StatementClaim::Dissent { disputes: subject.digest },
-        None if request.options.record_dissent => return Ok(VotePreparation::Undisputed),
+        None if request.options.record_dissent && !may_dispute_nar_hash => {
+            return Ok(VotePreparation::Undisputed);
+        }
         None => StatementClaim::Build,
     };
     if let Some(inputs) = inputs.filter(|_| claim == StatementClaim::Build) {

@@ -1,53 +1,47 @@
-//! The warning about a vote for the same image as other votes, but with another narHash. Such a vote is a dissent.
+//! Finds the votes for the same image as a counted vote, but with another narHash. Such a vote is a dissent.
 
+use quorate_report::attest::BuildMismatch;
 use quorate_system::clock;
-use quorate_types::policy_change::remind_of_changed_policy;
-use quorate_verify::attestation::{Statement, StatementClaim};
-use quorate_verify::policy::decision::vote::VoteGroup;
-use quorate_verify::policy::{AgreementLevel, Policy};
+use quorate_types::error::Error;
+use quorate_types::reason::BuildMismatchCode;
+use quorate_verify::attestation::{NamedTrusts, Signer};
+use quorate_verify::policy::Policy;
+use quorate_verify::policy::decision::address::NewVote;
+use quorate_verify::policy::decision::other_nar_hash::differs_only_in_nar_hash;
 
 use super::existing_votes::ExistingVotes;
 use super::prepared_vote::PreparedVote;
 
-/// `None` if no vote disagrees with an existing vote. These are not verified, so they only lead to a warning.
-pub(super) fn describe_other_nar_hashes(
+/// The trusts are only loaded if a statement has another narHash, so the usual vote needs no further request.
+pub(super) async fn list_other_nar_hashes(
     votes: &[PreparedVote],
     existing: &ExistingVotes,
-    agreement: AgreementLevel,
-    policy: Option<&Policy>,
-) -> Option<String> {
-    if agreement == AgreementLevel::Image {
-        return None;
+    policy: &Policy,
+    signer: &Signer,
+    load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
+) -> Result<Vec<BuildMismatch>, Error> {
+    let stated = existing.list_statements();
+    if !votes.iter().any(|vote| stated.iter().any(|other| differs_only_in_nar_hash(&vote.statement, other))) {
+        return Ok(Vec::new());
     }
 
-    let mut others = existing.parse_bundles();
-    if let Some(policy) = policy {
-        others.retain(|bundle| policy.find_waiver(bundle.payload_digest(), clock::now()).is_none());
-    }
-
-    let platforms: Vec<String> = votes
-        .iter()
-        .filter(|vote| others.iter().any(|other| differs_in_nar_hash(&vote.statement, other.statement())))
-        .map(|vote| vote.statement.build.system.platform().to_string())
-        .collect();
-    if platforms.is_empty() {
-        return None;
-    }
-
-    Some(remind_of_changed_policy(&format!(
-        "other votes state this image with another narHash on {}, so this vote can block the release. Usually, one builder \
-         has named an unpacked or repacked archive, or has used `--build-metadata` or `--digests`. In that case, waive the \
-         mistaken vote and attest again, or add `agree = \"image\"` to `[[image]]`",
-        platforms.join(", ")
-    )))
-}
-
-fn differs_in_nar_hash(own: &Statement, other: &Statement) -> bool {
-    let are_votes = own.claim == StatementClaim::Build && other.claim == StatementClaim::Build;
-    let is_same_image = (own.subject, own.build.system) == (other.subject, other.build.system);
-
-    are_votes
-        && is_same_image
-        && VoteGroup::from_statement(own).is_same_release(other)
-        && own.build.content.nar_hash != other.build.content.nar_hash
+    let evidence = existing.verify(policy, &load_trusts(policy).await?);
+    let find_mismatch = |PreparedVote { statement, subject, .. }: &PreparedVote| {
+        let (builder, theirs) =
+            NewVote { policy, statement, signer }.find_other_nar_hash(&evidence, clock::now())?;
+        Some(BuildMismatch {
+            reason: BuildMismatchCode::NarHashDiffers.code(),
+            manifest: subject.digest,
+            detail: format!(
+                "this build has the narHash {}, and the vote of {} has {theirs}",
+                statement.build.content.nar_hash, builder.name
+            ),
+            hint: BuildMismatchCode::NarHashDiffers.hint(),
+            system: statement.build.system,
+            built_image: None,
+            comparison: None,
+            other_commit: None,
+        })
+    };
+    Ok(votes.iter().filter_map(find_mismatch).collect())
 }

@@ -9,6 +9,8 @@ use futures_util::future::join;
 use quorate_clients::registry::{Access, Registry};
 use quorate_report::attest::BuildMismatch;
 use quorate_storage::pushed_config::{self, PUSHED_BUILD_ADVICE};
+use quorate_system::ci::is_ci_job;
+use quorate_system::ci::origin::find_ci_system;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, ImageConfig, Manifest, Reference, Repository, media_type};
@@ -166,7 +168,7 @@ impl SlipCheck<'_> {
 
 /// Refuses the vote for a build that matches the pushed image, if its labels state another commit.
 ///
-/// A builder can commit its changes after the build, so a label with `-dirty` shows no wrong input here.
+/// In a CI job, a label with `-dirty` shows no wrong input: the job begins with a clean checkout, which its build can change.
 pub(super) async fn check_labels_of_vote(
     registry: &Registry,
     inputs: &VoteInputs<'_>,
@@ -175,7 +177,8 @@ pub(super) async fn check_labels_of_vote(
     pushed: &Manifest,
 ) -> Result<(), Error> {
     let config = fetch_config(registry, repository, pushed).await?;
-    inputs.check_labels(build, config.as_ref(), |labelled| !labelled.is_dirty).await
+    let is_job = is_ci_job() || find_ci_system().is_some();
+    inputs.check_labels(build, config.as_ref(), |labelled| !(labelled.is_dirty && is_job)).await
 }
 
 async fn fetch_config(

@@ -280,23 +280,32 @@ impl<'a> VoteInputs<'a> {
         let is_commit_given = self.stated.origin.commit.is_some();
         finder.check_other_commits(of_ref.into_iter().chain(of_candidate).collect(), is_commit_given)?;
 
-        if is_ref_given || !may_use_git {
-            return Ok(git_ref);
+        let git_ref =
+            if is_ref_given || !may_use_git { git_ref } else { self.derive_ref(git_ref, &finder).await };
+        if !is_commit_given
+            && let Some((tag, git_ref)) = self.release.candidate_tag.as_ref().zip(git_ref.as_ref())
+        {
+            finder.check_version_of_candidate(tag, git_ref)?;
         }
+        Ok(git_ref)
+    }
+
+    /// The git ref of a vote without `--ref`. `git_ref` is the ref of the CI job or of the checkout.
+    async fn derive_ref(&self, git_ref: Option<String>, finder: &VoteRefFinder<'_>) -> Option<String> {
         // The certificate of a CI job names the ref of the job.
         if git_ref.is_some() && origin::has_job_ref() {
-            return Ok(git_ref);
+            return git_ref;
         }
 
         if let Some(candidate) = &self.release.candidate_tag
             && let Some(tag) = finder.find_tag_of_candidate(candidate).await
         {
-            return Ok(Some(tag));
+            return Some(tag);
         }
 
-        let Some(branch) = git_ref else { return Ok(finder.find_only_version_tag().await) };
+        let Some(branch) = git_ref else { return finder.find_only_version_tag().await };
         finder.warn_of_unnamed_version(&branch).await;
-        Ok(Some(branch))
+        Some(branch)
     }
 
     fn options_for_system(&self, system: NixSystem) -> Result<SystemBuildOptions<'_>, Error> {

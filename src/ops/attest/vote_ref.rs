@@ -8,7 +8,9 @@ use quorate_types::oci::Tag;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::ImageRule;
-use quorate_verify::policy::decision::promotion::parse_commit_in_candidate_tag;
+use quorate_verify::policy::decision::promotion::{
+    find_other_version_in_candidate_tag, parse_commit_in_candidate_tag,
+};
 use quorate_verify::policy::model::git_refs::expand_short_ref;
 use quorate_verify::policy::model::names::{list_commit_words, list_versions_in_candidate_tag};
 use quorate_verify::policy::model::version::GitTagTemplate;
@@ -39,8 +41,8 @@ pub(super) struct OtherCommit {
     hash: String,
     /// The argument of `git checkout` for that commit.
     revision: String,
-    /// A branch may have moved since the build, and a word that the checkout does not know may be no hash.
-    is_certain: bool,
+    /// A branch may have moved since the build.
+    is_branch: bool,
 }
 
 impl<'a> VoteRefFinder<'a> {
@@ -110,7 +112,7 @@ impl<'a> VoteRefFinder<'a> {
             subject: format!("in the checkout, {git_ref}"),
             hash: other.to_string(),
             revision: name.to_owned(),
-            is_certain: git_ref.starts_with("refs/tags/"),
+            is_branch: !git_ref.starts_with("refs/tags/"),
         })
     }
 
@@ -120,13 +122,7 @@ impl<'a> VoteRefFinder<'a> {
         tag: &Tag,
         may_use_git: bool,
     ) -> Option<OtherCommit> {
-        let without_platform = list_platforms_in_tag(tag).pop().and_then(|named| named.rest.parse().ok());
-        let candidate = without_platform.as_ref().unwrap_or(tag);
-
-        let mut words = candidate.as_str().split(['-', '_', '.']);
-        if words.any(|word| word.len() >= MIN_OWN_HASH_DIGITS && self.commit.as_str().starts_with(word)) {
-            return None;
-        }
+        let candidate = &self.remove_platform_unless_own(tag)?;
 
         let in_checkout = if may_use_git { self.find_commit_of_candidate(candidate).await } else { None };
         let hash = match &in_checkout {
@@ -138,11 +134,37 @@ impl<'a> VoteRefFinder<'a> {
             subject: format!("the tag `{tag}`"),
             hash: hash.to_owned(),
             revision: format!("{hash:.SHOWN_HASH_DIGITS$}"),
-            is_certain: in_checkout.is_some(),
+            is_branch: false,
         })
     }
 
-    /// Refuses a request that certainly names another commit, unless it states its commit. Otherwise, it only warns.
+    /// The tag of the candidate, without the suffix of a platform. `None` if it has the commit of the vote, which then
+    /// names the release.
+    fn remove_platform_unless_own(&self, tag: &Tag) -> Option<Tag> {
+        let without_platform = list_platforms_in_tag(tag).pop().and_then(|named| named.rest.parse().ok());
+        let candidate: Tag = without_platform.unwrap_or_else(|| tag.clone());
+
+        let is_own = |word: &str| word.len() >= MIN_OWN_HASH_DIGITS && self.commit.as_str().starts_with(word);
+        let has_own_commit = candidate.as_str().split(['-', '_', '.']).any(is_own);
+        (!has_own_commit).then_some(candidate)
+    }
+
+    /// Refuses a candidate of another version than `git_ref`. This needs no git tag, which a shallow checkout lacks.
+    pub(super) fn check_version_of_candidate(&self, tag: &Tag, git_ref: &str) -> Result<(), Error> {
+        let candidate = self.remove_platform_unless_own(tag);
+        let other =
+            candidate.and_then(|name| find_other_version_in_candidate_tag(&name, self.git_tags, git_ref));
+        let Some(other) = other else { return Ok(()) };
+
+        let problem = format!("the tag `{tag}` names the version {other}, but the vote is for {git_ref}");
+        Err(Error::invalid_request(to_printable_line(&problem)).hint(format!(
+            "name the candidate of the version that you have built, or check out {other} and build it. If you mean to vote for \
+             this image, add `--commit {}`",
+            self.commit
+        )))
+    }
+
+    /// Refuses a request that names another commit. If it states its commit, or the name is a branch, it only warns.
     pub(super) fn check_other_commits(
         &self,
         mut others: Vec<OtherCommit>,
@@ -159,7 +181,7 @@ impl<'a> VoteRefFinder<'a> {
             format!("`git checkout {revision}`, and build and attest again")
         };
 
-        if let Some(other) = others.iter().find(|other| other.is_certain && !is_commit_given) {
+        if let Some(other) = others.iter().find(|other| !other.is_branch && !is_commit_given) {
             return Err(Error::invalid_request(describe(other)).hint(format!(
                 "run {}. If you mean to vote for this commit, state it with `--commit`",
                 advise(other)

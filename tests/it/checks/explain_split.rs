@@ -231,7 +231,7 @@ fn images_are_only_equal_after_a_check_of_the_layers() {
     let honest = build_image("amd64", "hello");
     let release = push_with_layer_of(&env, &honest, &honest);
     env.attest_all(&release, &["github", "garnix"]);
-    env.attest(&release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(&release, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     assert_eq!(only_split(&verify_explaining_split(&env, &release, &[])).0, "split-store-path");
 
     env.bed.registry.add_fault(Fault::status(403).method("GET").path(&release.images[0].layer_digest));
@@ -266,6 +266,6 @@ fn no_note_beside_a_dissent_says_that_all_builders_agree() {
     assert!(explain().exits(0).stdout.contains(NOTE));
 
     // In a tie, no vote is counted.
-    env.attest(&release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(&release, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     assert!(!explain().exits(1).stdout.contains(NOTE));
 }

@@ -100,7 +100,7 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
     // One builder against the others, two builders against each other, and one builder against itself.
     let against = env.assemble_candidate("git-1", "one");
     env.attest_all(&against, &["github", "garnix"]);
-    env.attest(&against, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(&against, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     let text =
         assert_all_formats_show(&env, &[&against.reference], &[OTHER_NAR_HASH, quorate_support::NAR_HASH]);
     assert!(text.contains("≠ narHash: basement sha256-47DEQpj8HBSa…, the others sha256-pQp"), "{text}");
@@ -108,7 +108,7 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
 
     let tie = env.assemble_candidate("git-2", "two");
     env.attest(&tie, "github", AMD64.1, &[]).exits(0);
-    env.attest(&tie, "garnix", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(&tie, "garnix", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     let text = assert_all_formats_show(&env, &[&tie.reference], &[OTHER_NAR_HASH, quorate_support::NAR_HASH]);
     assert!(text.contains("≠ narHash: github sha256-pQpattmS9VmO…, garnix sha256-47D"), "{text}");
 

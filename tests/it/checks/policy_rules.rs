@@ -599,7 +599,7 @@ fn if_only_the_image_counts_its_packaging_is_no_dissent() {
     let attest = |builder, hash: &str, system| env.attest(&release, builder, system, &["--nar-hash", hash]);
     for (_, system) in [AMD64, ARM64] {
         attest("github", NAR_HASH, system).exits(0);
-        attest("garnix", OTHER_NAR_HASH, system).exits(0);
+        env.attest(&release, "garnix", system, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     }
     assert_eq!(verify(&env, &release.reference, 1)["verdict"], "dissent");
     // A second packaging is a contradiction or, if only the image counts, an equal vote.

@@ -235,8 +235,11 @@ note: using the policy `quorate.toml`
 #[test]
 fn two_archives_of_one_image_lead_to_the_setting() {
     let (env, release) = start_with_one_vote();
-    let options =
-        [&BUILD[..], &["--nar-hash", "sha256-47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU="]].concat();
+    let options = [
+        &BUILD[..],
+        &["--record-dissent", "--nar-hash", "sha256-47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU="],
+    ]
+    .concat();
     for (_, system) in [AMD64, ARM64] {
         env.attest(&release, "garnix", system, &options).exits(0);
     }

@@ -63,7 +63,7 @@ fn only_a_workload_that_replaces_no_pods_is_admitted_before_its_image_is_read() 
 fn a_known_refusal_or_failure_stays_beside_an_unread_image() {
     let (env, _server) = start_env(CLUSTER);
     let disputed = env.approved_candidate("git-1", "1");
-    let dissent = ["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"];
+    let dissent = ["--record-dissent", "--nar-hash", OTHER_NAR_HASH, "--sequence", "1"];
     env.attest(&disputed, "basement", AMD64.1, &dissent).exits(0);
     let replica = start_replica(&env);
     assert_eq!(replica.answer(&disputed.reference), "refused");

@@ -101,9 +101,10 @@ impl ProjectEnv {
     }
 
     pub(super) fn vote(&self, release: &Release, owner: &str, builder: &str, nar_hash: &str) {
+        let dissent = if nar_hash == NAR_HASH { "" } else { "--record-dissent" };
         let options = format!(
             "--policy keys/{owner}/quorate.toml --builder {builder} --key keys/{owner}/{builder}.key --commit {COMMIT} \
-             --sequence 1 --platform {} --config-digest {} --nar-hash {nar_hash}",
+             --sequence 1 --platform {} --config-digest {} --nar-hash {nar_hash} {dissent}",
             AMD64.1, release.images[0].config_digest
         );
         let options: Vec<_> = options.split_whitespace().collect();

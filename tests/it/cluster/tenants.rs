@@ -36,7 +36,7 @@ fn approve(env: &TestEnv, number: &str) -> Release {
 }
 
 fn dissent(env: &TestEnv, release: &Release) {
-    env.attest(release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(release, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
 }
 
 /// The response to a Pod of the hostile tenant.

@@ -40,7 +40,8 @@ fn running_replicas_copy_new_votes_and_dissents() {
     assert_eq!(second.answer(&disputed), "met");
 
     // Only the first replica reads the dissent, and the approved image.
-    env.attest(&releases[1], "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(&releases[1], "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH])
+        .exits(0);
     assert_eq!([first.answer(&disputed), first.answer(&releases[0].reference)], ["refused", "met"]);
     env.bed.registry.add_fault(Fault::status(503));
     // Replicas copy changes in their order, and the tag was the last change.
@@ -81,7 +82,7 @@ fn a_refresh_downloads_no_kept_manifest_and_finds_a_dissent() {
             .any(|request| request.method == "GET" && request.path.contains("/manifests/"))
     );
 
-    env.attest(&release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(&release, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     poll_until("the kept dissent", || {
         fs::read_dir(env.path("only"))
             .unwrap()
@@ -106,7 +107,8 @@ fn the_refresh_counts_a_refused_running_image() {
     assert_eq!(replica.metric(REFUSED_IMAGES), 0);
 
     for release in [&idle, &running] {
-        env.attest(release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+        env.attest(release, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH])
+            .exits(0);
     }
     poll_until("the dissent", || replica.answer(&idle.reference) == "refused");
     poll_until("the gauge", || replica.metric(REFUSED_IMAGES) == 1);

@@ -81,8 +81,13 @@ fn a_disputed_version_gets_no_tag_and_each_report_lists_the_dissent() {
     let release = env.candidate_with_one_vote("refs/heads/main", "10");
     let disputed = ["--commit", OTHER_COMMIT, "--sequence", "20", "--ref", "refs/tags/v1.0.1"];
     env.attest(&release, "github", AMD64.1, &disputed).exits(0);
-    env.attest(&release, "garnix", AMD64.1, &[&disputed[..], &["--nar-hash", OTHER_NAR_HASH]].concat())
-        .exits(0);
+    env.attest(
+        &release,
+        "garnix",
+        AMD64.1,
+        &[&disputed[..], &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]].concat(),
+    )
+    .exits(0);
 
     let report = env.promote(&release, &["--tag", "1.0.1,latest"]).exits(1).json();
     assert_eq!([&report["verdict"], &report["version"]], ["dissent", "1.0.1"]);

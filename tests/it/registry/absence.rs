@@ -25,7 +25,15 @@ impl DisputedRelease {
         let release = env.approved_candidate("git-1", "1");
         let disputed = Self { env, release, home: Registry::start(RegistryOptions::default()) };
 
-        let options = ["--nar-hash", OTHER_NAR_HASH, "--sequence", "1", "--votes-to", &disputed.votes()];
+        let options = [
+            "--record-dissent",
+            "--nar-hash",
+            OTHER_NAR_HASH,
+            "--sequence",
+            "1",
+            "--votes-to",
+            &disputed.votes(),
+        ];
         disputed.env.attest(&disputed.release, "basement", AMD64.1, &options).exits(0);
         disputed
     }

@@ -338,7 +338,12 @@ fn a_block_hides_no_dissent_from_the_webhook() {
     assert_eq!(ask_after_restart(), ["met", "met"]);
 
     let dissent = |build: &[&str]| {
-        env.attest(&releases[1], "basement", AMD64.1, &[build, &["--nar-hash", OTHER_NAR_HASH]].concat())
+        env.attest(
+            &releases[1],
+            "basement",
+            AMD64.1,
+            &[build, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]].concat(),
+        )
     };
     project.with_build_options(dissent).exits(0);
     let vulnerable = releases.iter().map(|release| release.images[0].manifest_digest.clone()).collect();

@@ -97,7 +97,7 @@ fn the_webhook_finds_tags_votes_and_dissents_with_one_request_for_each_absent_vo
             assert_eq!(requests.iter().filter(|request| request.path.ends_with(&absent_vote)).count(), 1);
         }
 
-        let dissent = ["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"];
+        let dissent = ["--record-dissent", "--nar-hash", OTHER_NAR_HASH, "--sequence", "1"];
         env.attest(&release, "basement", AMD64.1, &dissent).exits(0);
         assert_eq!(ask_new_replica("later", &by_digest), "refused");
     }

@@ -1086,7 +1086,7 @@ fn the_dissent_of_a_job_outlasts_a_stricter_trust() {
     let other_result = quorate_support::OTHER_NAR_HASH;
     let line = format!(
         "attest {} --builder own --identity-token env:JOB_TOKEN --platform {} --config-digest {} --nar-hash {other_result} \
-         --commit {COMMIT} --sequence 1763700000 --source-uri {SOURCE} --ref {MAIN_REF}",
+         --record-dissent --commit {COMMIT} --sequence 1763700000 --source-uri {SOURCE} --ref {MAIN_REF}",
         release.reference, AMD64.1, release.images[0].config_digest
     );
     let arguments: Vec<&str> = line.split_whitespace().collect();

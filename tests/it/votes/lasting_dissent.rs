@@ -42,7 +42,8 @@ fn a_dissent_needs_no_log() {
     assert_eq!(describe_basement(&verify(&env, &release.reference, 1)), "dissent signed-dissent");
     env.quorate(&["promote", &release.reference]).exits(1);
 
-    let (env, release) = release_with_unlogged_statement(&["--nar-hash", OTHER_NAR_HASH], None);
+    let (env, release) =
+        release_with_unlogged_statement(&["--record-dissent", "--nar-hash", OTHER_NAR_HASH], None);
     assert_eq!(describe_basement(&verify(&env, &release.reference, 1)), "dissent content-differs");
 }
 

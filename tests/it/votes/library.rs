@@ -21,7 +21,13 @@ fn released_version() -> (TestEnv, Release) {
 }
 
 fn dissent(env: &TestEnv, release: &Release, more: &[&str]) {
-    env.attest(release, "basement", AMD64.1, &[&["--nar-hash", OTHER_NAR_HASH], more].concat()).exits(0);
+    env.attest(
+        release,
+        "basement",
+        AMD64.1,
+        &[&["--record-dissent", "--nar-hash", OTHER_NAR_HASH], more].concat(),
+    )
+    .exits(0);
 }
 
 fn to_exit_code<T>(result: &Result<T, Error>) -> i32 {

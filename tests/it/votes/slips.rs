@@ -253,6 +253,19 @@ fn a_result_with_the_label_of_another_commit_gets_no_vote() {
     };
     let vote = |more: &[&str]| attest_in_checkout(&env, "labelled", more);
 
+    for built in [
+        build_with_revision(&format!("{old}-dirty")),
+        build_labelled("amd64", SOURCE, &format!("{head}-dirty")),
+    ] {
+        let [form, ..] = push(&built);
+        vote(&[form]).exits(2).notes("-dirty, so its checkout had uncommitted changes");
+        vote(&[form, "--commit", &head]).exits(0);
+
+        // The build of a job may change its own checkout.
+        let image = env.reference("labelled");
+        env.quorate_with(&["attest", &image, "--key=github.key", form], &[("CI", "true")]).exits(0);
+    }
+
     for built in [build_labelled("amd64", SOURCE, &old), build_with_revision(&old)] {
         let logged = env.bed.log.size();
         let forms = push(&built);
@@ -267,8 +280,7 @@ fn a_result_with_the_label_of_another_commit_gets_no_vote() {
     for built in [
         build_with_revision(&head),
         build_with_revision(COMMIT),
-        build_with_revision(&format!("{old}-dirty")),
-        build_labelled("amd64", SOURCE, &format!("{head}-dirty")),
+        build_with_revision(&format!("{COMMIT}-dirty")),
         build_labelled("amd64", "https://github.com/vendor/base", &old),
     ] {
         for form in push(&built) {
@@ -448,4 +460,35 @@ fn a_script_as_the_result_is_named_before_its_platform_is_asked_for() {
     env.write("text", "no image");
     attest(&env, "git-1", &["--result=text"]).exits(2).fails_with("`--platform` must be given");
     attest(&env, "git-1", &["--result=script", "--built-image=arm64.tar", "--platform", ARM64.1]).exits(0);
+}
+
+#[test]
+fn a_shallow_checkout_votes_for_no_candidate_of_another_release() {
+    let env = TestEnv::start().with_rules("agree = \"image\"").with_one_platform();
+    let [_, head] = commit_twice(&env);
+    run_git(env.folder(), &["tag", "v1.3.0"]);
+    run_git(env.folder(), &["checkout", "--quiet", "v1.3.0"]);
+    let built = build_image("amd64", "one");
+    let [result, ..] = write_result_forms(&env, &built);
+    let vote = |tag: &str, more: &[&str]| {
+        put_index(&env, tag, &[("amd64", &built)]);
+        attest_in_checkout(&env, tag, &[&[result], more].concat())
+    };
+
+    // The checkout knows neither the git tag nor the commit.
+    for (tag, named) in [
+        ("git-v1.2.0", "version 1.2.0"),
+        ("git-v1.2.0-amd64", "version 1.2.0"),
+        ("git-abcdef0", "commit abcdef0"),
+    ] {
+        vote(tag, &[]).exits(2).fails_with(&format!("names the {named}, but the vote is for"));
+    }
+    assert_eq!(env.bed.log.size(), 0);
+
+    for tag in ["git-v1.3.0", "git-v1.3.0-alpine", "git-20261230", "git-1234567", "build-deadbeef", "pr-12"] {
+        assert!(!vote(tag, &[]).exits(0).stderr.contains("names the"), "{tag}");
+    }
+    for tag in ["git-v1.2.0", "git-abcdef0"] {
+        vote(tag, &["--commit", &head]).exits(0);
+    }
 }

@@ -114,7 +114,7 @@ fn share_votes_and_restore_deleted_entries(
     assert_eq!(second.answer(&by_digest(disputed)), "met");
     let first = fixture.start_replica("first");
 
-    env.attest(disputed, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(disputed, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     assert_eq!([first.answer(&good.reference), first.answer(&by_digest(disputed))], ["met", "refused"]);
     env.bed.registry.add_fault(Fault::status(503));
     poll_until("the dissent", || second.answer(&by_digest(disputed)) == "refused");
@@ -298,7 +298,7 @@ fn follow_the_cluster(cluster: &ApiServer) {
     // Only a third replica reads the dissent.
     env.bed.registry.clear_faults();
     assert_eq!(second.metric(REFUSED_IMAGES), 0);
-    env.attest(running, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(running, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     let third = start("third");
     assert_eq!(third.answer(&by_digest(running)), "refused");
     poll_until("the gauge", || second.metric(REFUSED_IMAGES) > 0);

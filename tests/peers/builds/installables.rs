@@ -102,30 +102,31 @@ fn attest_downloads(machines: &NixMachines) {
     machines.commit(CHECKOUT);
     let image = format!("{}/acme/app:candidate", machines.registry.host());
     let cache = format!("file://{}", machines.path("cache").display());
-    let attest = |download: &str| {
+    let attest = |download: &str, options: &str| {
         let script = format!(
             "{download} nix build --impure .#app --out-link ~/result
-            quorate attest {image} --result ~/result --builder basement --key ../basement.key --transparency none"
+            quorate attest {image} --result ~/result --builder basement --key ../basement.key --transparency none {options}"
         );
-        let warnings = machines.run(CHECKOUT, &script).exits(0).stderr;
-        warnings.lines().filter(|line| line.contains("`quorate rebuild`")).collect::<String>()
+        machines.run(CHECKOUT, &script)
     };
 
     machines
         .run(CHECKOUT, &format!("quorate key generate ../basement.key; quorate push amd64.tar {image}"))
         .exits(0);
-    assert_eq!(attest(""), "");
+    attest("", "").exits(0);
     machines.run(CHECKOUT, &format!("nix copy --impure --to {cache} .#library .#app")).exits(0);
 
-    for (package, warning) in
+    for (package, refusal) in
         [("app", "this machine did not build"), ("library", "has inputs that Nix downloaded")]
     {
         machines.switch_machine();
         let download = format!(
             "nix copy --no-check-sigs --from {cache} $(nix eval --impure --raw .#{package}.outPath);"
         );
-        let printed = attest(&download);
-        assert!(printed.starts_with("warning: ") && printed.contains(warning), "{package}: {printed}");
+        for options in ["", "--commit $(git rev-parse HEAD)", "--substituters https://cache.nixos.org"] {
+            attest(&download, options).exits(2).notes(refusal);
+        }
+        attest("", &format!("--substituters {cache}")).exits(0);
     }
 }
 

@@ -582,6 +582,11 @@ codes! {
             LayerUrls = "layer-urls",
                 meaning: "A layer has `urls`, from which clients would download it.",
                 fix: "push the image again, with all its layers and without `urls`";
+            NarHashDiffers = "nar-hash-differs",
+                meaning: "The image is equal, but a counted vote states another narHash, and the policy compares narHashes.",
+                fix: "give `--result` the same kind of file as the other builder, such as the archive instead of its folder. \
+                    If equal images are enough, add `agree = \"image\"` to `[[image]]`. If the results really differ, \
+                    `--record-dissent` signs your vote, which blocks the release";
             Equivocation = "equivocation",
                 meaning: "This key has signed another result for the same build.",
                 fix: "make the build reproducible on this builder; signing both results would block the release. If the \

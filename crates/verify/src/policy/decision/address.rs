@@ -97,7 +97,7 @@ impl<'a> NewVote<'a> {
         })
     }
 
-    fn find_rule(&self) -> Option<&'a ImageRule> {
+    pub(super) fn find_rule(&self) -> Option<&'a ImageRule> {
         let mut rules = self.policy.rules_for_repository(&self.statement.name).into_iter();
         let target = self.statement.build.target.as_deref();
         rules.find(|rule| rule.allows_target(target) || self.statement.disputes_every_target())

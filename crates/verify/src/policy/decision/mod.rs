@@ -10,6 +10,7 @@ pub mod ended_disputes;
 pub mod image_under_check;
 mod min_sequence;
 pub mod new_dissent;
+pub mod other_nar_hash;
 pub mod outlook;
 mod outlook_finder;
 pub mod ownership;

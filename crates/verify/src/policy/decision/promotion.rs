@@ -1,7 +1,9 @@
 //! The verdict for a promotion: which environment applies, and whether the version of the release has all its votes.
 
 use super::collected_votes::AwaitedVotes;
-pub use super::release_names::{parse_commit_in_candidate_tag, parse_version_in_candidate_tag};
+pub use super::release_names::{
+    find_other_version_in_candidate_tag, parse_commit_in_candidate_tag, parse_version_in_candidate_tag,
+};
 use super::verdict::Verdict;
 use super::vote::VoteGroup;
 use super::{Decision, DecisionInput, ExtraRequirements};

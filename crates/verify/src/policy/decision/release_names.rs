@@ -5,9 +5,9 @@ use quorate_types::oci::Tag;
 use super::release::Release;
 use crate::policy::model::ImageRule;
 use crate::policy::model::names::{
-    is_commit_hash, list_commit_words, list_versions_at, list_versions_in_tag,
+    is_commit_hash, list_commit_words, list_versions_at, list_versions_in_candidate_tag, list_versions_in_tag,
 };
-use crate::policy::model::version::ReleaseVersion;
+use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
 
 /// The fewest hex digits in a tag that are compared with the commits of the votes.
 const MIN_HASH_DIGITS: usize = 4;
@@ -20,9 +20,9 @@ pub fn parse_commit_in_candidate_tag(tag: &Tag) -> Option<&str> {
 }
 
 /// The version in a candidate tag such as `git-v1.4.2` or `git-web-v1.4.2-alpine`, which names it even before its first vote.
-pub fn parse_version_in_candidate_tag(tag: &Tag, rule: &ImageRule) -> Option<ReleaseVersion> {
+pub fn parse_version_in_candidate_tag(tag: &Tag, git_tags: &GitTagTemplate) -> Option<ReleaseVersion> {
     let name = tag.as_str().strip_prefix("git-")?;
-    let rest = rule.git_tags.strip_prefix_in_image_tag(name).unwrap_or(name);
+    let rest = git_tags.strip_prefix_in_image_tag(name).unwrap_or(name);
     // `git describe` names a later commit after the last git tag, as in `v1.4.2-3-g5f1c2d9`.
     if rest.split("-g").skip(1).any(|end| list_commit_words(end).next().is_some()) {
         return None;
@@ -31,6 +31,20 @@ pub fn parse_version_in_candidate_tag(tag: &Tag, rule: &ImageRule) -> Option<Rel
     // The shortest reading leaves out the name of a variant. A single number may be a commit or a build number.
     let version = list_versions_at(rest, 0).pop()?;
     (version.has_several_numbers() && !version.is_dashed_date()).then_some(version)
+}
+
+/// The version in a candidate tag, if a vote for `git_ref` states another one. `promote` then refuses that candidate.
+pub fn find_other_version_in_candidate_tag(
+    tag: &Tag,
+    git_tags: &GitTagTemplate,
+    git_ref: &str,
+) -> Option<ReleaseVersion> {
+    let stated = git_tags.parse_version(git_ref)?;
+    let named = parse_version_in_candidate_tag(tag, git_tags)?;
+
+    let is_named = named.equals_or_is_line_of(&stated)
+        || list_versions_in_candidate_tag(tag).iter().any(|reading| reading.is_whole_name_of(&stated));
+    (!is_named).then_some(named)
 }
 
 /// A part of a request that names a release.
@@ -114,6 +128,36 @@ impl<'a> ReleaseName<'a> {
         match self {
             Self::Commit(_) => None,
             Self::Version(version) => Some(version),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_candidate_names_another_version_only_if_no_reading_fits_the_vote() {
+        for (tag, git_ref, expected) in [
+            ("git-v1.2.0", "refs/tags/v1.3.0", Some("1.2.0")),
+            ("git-v1.2.0-alpine", "refs/tags/v1.3.0", Some("1.2.0")),
+            ("git-v1.3.0-rc.1", "refs/tags/v1.3.0", Some("1.3.0-rc.1")),
+            ("git-v1.3.0", "refs/tags/v1.3.0-rc.1", Some("1.3.0")),
+            ("git-v1.3.0", "refs/tags/v1.3.0", None),
+            ("git-v1.3.0-alpine", "refs/tags/v1.3.0", None),
+            ("git-v1.3.0-2", "refs/tags/v1.3.0-2", None),
+            ("git-v1.3", "refs/tags/v1.3.0", None),
+            ("git-v1.2.0", "refs/heads/main", None),
+            ("git-v1.2.0-3-g5f1c2d9", "refs/tags/v1.3.0", None),
+            ("git-20261230", "refs/tags/v1.3.0", None),
+            ("pr-12", "refs/tags/v1.3.0", None),
+        ] {
+            let found = find_other_version_in_candidate_tag(
+                &tag.parse().unwrap(),
+                &GitTagTemplate::default(),
+                git_ref,
+            );
+            assert_eq!(found.map(|version| version.to_string()).as_deref(), expected, "{tag} for {git_ref}");
         }
     }
 }

@@ -120,3 +120,25 @@ fn a_keyless_vote_keeps_the_source_of_its_certificate() {
         assert_eq!(address.source.as_deref(), Some(expected), "{claims}, {other_vote}");
     }
 }
+
+#[test]
+fn only_a_counted_vote_for_the_same_release_has_another_nar_hash() {
+    let own = SampleImage::new("app", &["1 - - main"]);
+    let equal = own.evidence.attestations[0].statement();
+    let mut other = equal.clone();
+    other.build.content.nar_hash = quorate_types::nix::NarHash::from_bytes([9; 32]);
+
+    for (lines, statement, votes, expected) in [
+        ("", &other, "1 main", Some("github")),
+        ("", equal, "1 main", None),
+        ("agree = 'image'", &other, "1 main", None),
+        ("", &other, "2 main", None),
+        ("", &other, "1 feature", None),
+    ] {
+        let policy = sample_policy(&format!("quorum = 2\nrefs = ['main']\n{lines}"), "");
+        let image = SampleImage::new("app", &[votes]);
+        let vote = NewVote { policy: &policy, statement, signer: &third_builder() };
+        let found = vote.find_other_nar_hash(&image.evidence, sample_time());
+        assert_eq!(found.map(|(builder, _)| builder.name.as_str()), expected, "{lines} {votes}");
+    }
+}

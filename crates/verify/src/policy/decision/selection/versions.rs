@@ -54,7 +54,7 @@ impl ReleaseSelector<'_> {
         if ReleaseName::in_source_tag(tag, self.rule, self.releases).is_some() {
             return None;
         }
-        parse_version_in_candidate_tag(tag, self.rule)
+        parse_version_in_candidate_tag(tag, &self.rule.git_tags)
             .filter(|version| has_only_other_versions(release, version))
     }
 
