@@ -9,6 +9,7 @@ use quorate_clients::registry::{Access, Registry};
 use quorate_clients::sigstore::signer::{KeyPair, KeySource};
 use quorate_report::anchor as report;
 use quorate_report::key::KeyReport;
+use quorate_report::printed_command::PrintedCommand;
 #[cfg(feature = "anchor-evm")]
 use quorate_report::transaction::{CallJson, TransactionReport};
 use quorate_report::verdict::to_refusal_error;
@@ -172,9 +173,12 @@ impl CliCommand for AnchorArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
             AnchorSubcommand::Key { log, file, key_passphrase_env } => {
-                let key = ensure_log_key(log, file, key_passphrase_env)?;
-                super::key::warn_if_git_would_add(file, session).await;
-                Ok(key)
+                if !file.exists() {
+                    let to_command =
+                        |outside| PrintedCommand::new("anchor key", log).with_arguments([outside]);
+                    super::key::refuse_if_git_would_add(file, to_command).await?;
+                }
+                ensure_log_key(log, file, key_passphrase_env)
             }
             AnchorSubcommand::Submit { images, signer, rules } => {
                 submit_images(images, signer, rules, session).await

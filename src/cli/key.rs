@@ -63,7 +63,7 @@ impl CliCommand for KeyArgs {
     async fn run(&self, _session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
             KeySubcommand::Generate { file } => {
-                refuse_if_git_would_add(file).await?;
+                refuse_if_git_would_add(file, |outside| PrintedCommand::new("key generate", outside)).await?;
                 generate_key_files(file)
             }
             KeySubcommand::Public { key, key_passphrase_env } => {
@@ -77,7 +77,11 @@ impl CliCommand for KeyArgs {
     }
 }
 
-async fn refuse_if_git_would_add(private_key: &Path) -> Result<(), Error> {
+/// Fails if the next `git add .` would stage a new private key. `to_command` creates the key in another file.
+pub(super) async fn refuse_if_git_would_add(
+    private_key: &Path,
+    to_command: impl FnOnce(String) -> PrintedCommand,
+) -> Result<(), Error> {
     if !git::would_add_file(private_key).await {
         return Ok(());
     }
@@ -92,20 +96,9 @@ async fn refuse_if_git_would_add(private_key: &Path) -> Result<(), Error> {
             "nothing was written; choose a file outside of the checkout, or add this file to `.gitignore`",
         )
     } else {
-        let command = PrintedCommand::new("key generate", format_path(&outside));
+        let command = to_command(format_path(&outside));
         error.hint(format!("nothing was written; create the key outside of the checkout:\n{command}"))
     })
-}
-
-/// Warns if the next `git add .` would stage a private key.
-pub(super) async fn warn_if_git_would_add(private_key: &Path, session: &CommandSession) {
-    if git::would_add_file(private_key).await {
-        session.warn(&format!(
-            "`git add` would put the private key `{}` into your next commit. Move it out of the checkout, or add it to \
-             `.gitignore`",
-            format_path(private_key)
-        ));
-    }
 }
 
 fn generate_key_files(file: &Path) -> Result<CommandOutput, Error> {

@@ -15,7 +15,7 @@ use quorate_system::ci;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::messages::{MessageLevel, Messages};
 use quorate_system::sync::lock;
-use quorate_terminal::{ColorChoice, Printer, is_interactive};
+use quorate_terminal::{ColorChoice, Printer};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 
@@ -114,14 +114,6 @@ impl CommandSession {
             Some(held) => held.push(text.to_owned()),
             None => self.printer.print_warning(text),
         }
-    }
-
-    /// Warns about a step that cannot be undone. A person at a terminal also sees the warning in time to interrupt.
-    pub(super) fn warn_in_advance(&self, text: &str) {
-        if lock(&self.held_warnings).is_some() && is_interactive() {
-            self.printer.print_warning(text);
-        }
-        self.warn(text);
     }
 
     /// Later warnings are printed at once.

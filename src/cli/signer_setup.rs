@@ -1,10 +1,11 @@
 //! Chooses the services and the method with which a vote or a record is signed. A public log keeps each entry for ever, so
-//! nothing goes there against the policy (invariant 56).
+//! only a policy or an option sends anything there (invariant 56).
 
 use std::path::Path;
 
 use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::oidc::RepositoryVisibility;
 use quorate_clients::sigstore::signing_config::SigningServices;
 use quorate_system::files;
 use quorate_types::error::Error;
@@ -47,6 +48,7 @@ impl SignerSetup<'_> {
         let rule = self.policy.and_then(&find_rule);
         let required = rule.map_or_default(TransparencyLevel::required_by);
         if !self.signing.names_level_or_services() {
+            self.require_policy()?;
             if self.is_policy_unreviewed {
                 check_is_default_level(required)?;
             }
@@ -67,16 +69,29 @@ impl SignerSetup<'_> {
             && !self.signing.has_explicit_services()
             && chosen != Some(TransparencyLevel::None);
         if is_keyless && is_built_in {
-            self.check_private_repository(registry, session).await?;
+            self.check_private_repository(registry).await?;
         }
 
         let trust = self.trust.for_signing_under(rule);
         let (trust, services) =
             trust.load_trust_and_services(self.signing, required, self.source, registry, session).await?;
         if is_keyless && !is_built_in && services.is_public() {
-            self.check_private_repository(registry, session).await?;
+            self.check_private_repository(registry).await?;
         }
         Ok((trust, services))
+    }
+
+    /// A policy that this run has not found, as in a subfolder, may keep signatures out of the public log.
+    fn require_policy(&self) -> Result<(), Error> {
+        if self.policy.is_some() {
+            return Ok(());
+        }
+        Err(Error::invalid_request(
+            "nothing was signed: there is no policy, and no option decides whether the signature becomes public",
+        )
+        .hint(format!(
+            "name the policy with `--policy FILE`. {PUBLIC_LOG_ADVICE}. To sign without a log, add `--transparency none`"
+        )))
     }
 
     /// Refuses to sign if the options lack what the policy requires.
@@ -144,21 +159,23 @@ impl SignerSetup<'_> {
         )))
     }
 
-    /// Refuses to publish the name of a private repository, unless the options choose a log or the services.
-    async fn check_private_repository(
-        &self,
-        registry: &Registry,
-        session: &CommandSession,
-    ) -> Result<(), Error> {
+    /// Refuses to publish the name of a repository that may be private, unless `--transparency` chooses a log.
+    async fn check_private_repository(&self, registry: &Registry) -> Result<(), Error> {
         let has_chosen_log = self.signing.transparency.is_some_and(TransparencyLevel::has_log);
         if has_chosen_log && !self.only_public_source {
             return Ok(());
         }
-        if !self.signing.has_private_repository(&ServiceClient::with_client(registry.http())).await? {
-            return Ok(());
-        }
 
-        let problem = "this repository is private, and Sigstore's public logs keep its name, commit and git ref permanently";
+        let situation =
+            match self.signing.find_visibility(&ServiceClient::with_client(registry.http())).await? {
+                None | Some(RepositoryVisibility::Public) => return Ok(()),
+                Some(RepositoryVisibility::Private) => "this repository is private",
+                Some(RepositoryVisibility::Unstated) => {
+                    "the identity token does not state that this repository is public"
+                }
+            };
+        let problem =
+            format!("{situation}, and Sigstore's public logs keep its name, commit and git ref permanently");
         let acceptance = if self.only_public_source {
             "remove `only-public-source` from the job, and set `transparency` to `rekor`"
         } else {
@@ -168,11 +185,6 @@ impl SignerSetup<'_> {
             "sign with a key, or with your own Sigstore services. To publish the name, {acceptance} (`--transparency`, \
              QUORATE_TRANSPARENCY)"
         );
-
-        if self.signing.has_explicit_services() && !self.only_public_source {
-            session.warn_in_advance(&format!("{problem}; {choices}"));
-            return Ok(());
-        }
         Err(Error::invalid_request(format!("nothing was signed: {problem}")).hint(choices))
     }
 }

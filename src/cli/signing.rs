@@ -8,7 +8,7 @@ pub(super) use quorate_clients::http::plain_http::require_secure_url;
 use quorate_clients::http::service::ServiceClient;
 use quorate_clients::sigstore::fulcio::KeylessSigner;
 use quorate_clients::sigstore::log::{RekorLog, RekorVersion};
-use quorate_clients::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityTokenSource};
+use quorate_clients::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityTokenSource, RepositoryVisibility};
 use quorate_clients::sigstore::program::SigningProgram;
 use quorate_clients::sigstore::signer::{KeyPair, KeySource};
 use quorate_clients::sigstore::signing_config::SigningServices;
@@ -147,12 +147,15 @@ impl SigningArgs {
         Ok(self.identity_token.clone().map_or(IdentityTokenSource::Job, IdentityTokenSource::Given))
     }
 
-    /// Whether the identity token states that its repository is not public.
-    pub(super) async fn has_private_repository(&self, service: &ServiceClient) -> Result<bool, Error> {
+    /// What the identity token states about its repository. `None` for a job without a token: it cannot sign, and a dry run
+    /// needs none.
+    pub(super) async fn find_visibility(
+        &self,
+        service: &ServiceClient,
+    ) -> Result<Option<RepositoryVisibility>, Error> {
         match self.to_token_source()?.obtain_token(service, &self.token_audience).await {
-            Ok(token) => Ok(token.is_of_private_repository()),
-            // A job without a token cannot sign, and a dry run needs none.
-            Err(error) if self.identity_token.is_none() && error.kind() == ErrorKind::Request => Ok(false),
+            Ok(token) => Ok(Some(token.visibility())),
+            Err(error) if self.identity_token.is_none() && error.kind() == ErrorKind::Request => Ok(None),
             Err(error) => Err(error),
         }
     }

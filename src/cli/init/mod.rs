@@ -116,7 +116,7 @@ pub(super) struct InitArgs {
     public_key: Vec<SeparatedList<PathBuf>>,
     /// On Forgejo and Gitea: variable with `user:password` of an owner
     ///
-    /// With it, `init` stores the secrets and protects the git tags.
+    /// With it, `init` stores the secrets and protects the git tags. It stores no key if a build could push a workflow.
     /// The login is not stored. The jobs get a new token that can only write packages. Existing secrets do not change.
     #[arg(long, value_name = "VAR", env = "QUORATE_FORGE_LOGIN_ENV")]
     forge_login_env: Option<String>,
@@ -184,7 +184,7 @@ impl CliCommand for InitArgs {
 
 impl InitArgs {
     async fn write_project(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let detected = self.detect_project(session).await?;
+        let detected = self.detect_project().await?;
         let columns = session.printer.message_columns().unwrap_or(usize::MAX);
         let old_jobs = detected.old_jobs.select_release_jobs(self.image.as_ref());
         if let Some(note) = report::render_kept_build_note(&detected.old_jobs, &old_jobs, columns)
@@ -236,23 +236,17 @@ impl InitArgs {
         }
     }
 
-    async fn detect_project(&self, session: &CommandSession) -> Result<DetectedProject, Error> {
+    async fn detect_project(&self) -> Result<DetectedProject, Error> {
         let checkout = find_checkout().await?;
         let home = self.find_home().await?;
 
         let sigstore =
             PrivateSigstore::from_variables(read_nonempty_env_var, self.transparency.unwrap_or_default())?
                 .unwrap_or_default();
-        let private_variables =
-            ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG", "QUORATE_REKOR_URL", "QUORATE_FULCIO_URL"];
-        if self.transparency != Some(TransparencyLevel::None)
-            && sigstore.files.is_empty()
-            && let Some(name) = private_variables.iter().find(|name| read_nonempty_env_var(name).is_some())
+        if sigstore.files.is_empty()
+            && !matches!(self.transparency, Some(level) if level.has_log() || level == TransparencyLevel::None)
         {
-            session.warn(&format!(
-                "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, remove the new files, \
-                 and run `init` with QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG"
-            ));
+            PrivateSigstore::refuse_services_without_root(read_nonempty_env_var)?;
         }
 
         Ok(DetectedProject::find(checkout, home, sigstore).await)

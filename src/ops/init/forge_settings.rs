@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_clients::credentials::Secret;
 use quorate_clients::http::service::{ServiceClient, ServiceFailureKind, unexpected_response_error};
-use quorate_init::{CiSecret, ForgeRepository, ProjectSettings};
+use quorate_init::{CiSecret, Forge, ForgeRepository, ProjectSettings};
 use quorate_report::init::ForgeChanges;
 use quorate_system::clock;
 use quorate_types::error::Error;
@@ -16,6 +16,10 @@ use url::Url;
 
 /// A repository with more pages of secrets is not changed.
 const MAX_SECRET_PAGES: usize = 20;
+/// The first version of Gitea that limits the token of a job by the `permissions` of its workflow.
+const GITEA_WITH_PERMISSIONS: [u32; 2] = [1, 26];
+/// The pattern of a rule for all branches or git tags.
+const ALL_REFS: &str = "**";
 
 /// The API of a repository on Forgejo or Gitea, with the login of an owner.
 pub(crate) struct ForgeApi {
@@ -67,6 +71,42 @@ impl ForgeApi {
             api.list_secrets().await.map_err(|error| explain_login_failure(home, &error))?;
 
         Ok(api)
+    }
+
+    /// Fails if `init` would store a key that a build could read, by pushing a workflow with the token of its job.
+    ///
+    /// `init` does not create the rules that prevent this, because they also keep people from deleting branches.
+    pub(crate) async fn check_key_is_safe(&self, project: &ProjectSettings) -> Result<(), Error> {
+        if self.has_secret(CiSecret::BuilderKey.name()) {
+            return Ok(());
+        }
+        let unread = |error: Error| explain_login_failure(project.repository(), &error);
+        let Some(gap) = self.find_way_of_job_token(project.forge()).await.map_err(unread)? else {
+            return Ok(());
+        };
+
+        Err(Error::invalid_request(format!(
+            "nothing was written: on this forge, a build could push a workflow that reads the key, because {gap}"
+        ))
+        .hint(format!(
+            "in {}/settings, add two rules with the pattern `**`, and run `init` again. Below \"Branches\", allow only listed \
+             people to push and to merge, as in each other rule there. Below \"Tags\", list the people who may release. With \
+             these rules, no one can delete a branch. Gitea 1.26 and later need neither",
+            project.repository().url()
+        ))
+        .add_hint("to accept that risk, leave out `--forge-login-env`, and add the secrets yourself"))
+    }
+
+    /// The setting that lets the token of a job push. `None` if it cannot.
+    async fn find_way_of_job_token(&self, forge: Forge) -> Result<Option<String>, Error> {
+        let version = self.send_request(Method::GET, &self.api_url(&["version"]), None).await?;
+        if forge == Forge::Gitea && obeys_permissions(version["version"].as_str().unwrap_or_default()) {
+            return Ok(None);
+        }
+
+        let branch_rules = self.fetch_list(&self.repository_api_url(&["branch_protections"])).await?;
+        let tag_rules = self.fetch_list(&self.repository_api_url(&["tag_protections"])).await?;
+        Ok(find_gap_in_rules(&branch_rules, &tag_rules))
     }
 
     /// Makes the settings that the project needs. A setting that fails stays a step for the user.
@@ -127,13 +167,17 @@ impl ForgeApi {
         Err(Error::undecided("the repository has too many secrets"))
     }
 
+    fn has_secret(&self, name: &str) -> bool {
+        self.existing_secrets.iter().any(|existing| existing.eq_ignore_ascii_case(name))
+    }
+
     /// Stores a new secret. `value` is only computed if the secret does not exist.
     async fn store_secret(
         &self,
         name: &str,
         value: impl Future<Output = Result<Secret, Error>>,
     ) -> Result<(), Error> {
-        if self.existing_secrets.iter().any(|existing| existing.eq_ignore_ascii_case(name)) {
+        if self.has_secret(name) {
             return Err(Error::invalid_request("the secret exists already"));
         }
 
@@ -171,10 +215,15 @@ impl ForgeApi {
 
     /// One field of each object in a list.
     async fn fetch_field_of_list(&self, url: &Url, field: &str) -> Result<Vec<String>, Error> {
-        let Value::Array(objects) = self.send_request(Method::GET, url, None).await? else {
-            return Err(ServiceFailureKind::Malformed.to_error(format!("{url} returned no list")));
-        };
+        let objects = self.fetch_list(url).await?;
         Ok(objects.iter().map(|object| object[field].as_str().unwrap_or_default().to_owned()).collect())
+    }
+
+    async fn fetch_list(&self, url: &Url) -> Result<Vec<Value>, Error> {
+        match self.send_request(Method::GET, url, None).await? {
+            Value::Array(objects) => Ok(objects),
+            _ => Err(ServiceFailureKind::Malformed.to_error(format!("{url} returned no list"))),
+        }
     }
 
     /// Sends a request. A response without JSON is `null`.
@@ -204,6 +253,29 @@ impl ForgeApi {
     }
 }
 
+/// Forgejo has higher numbers, and appends the version of Gitea that it is based on, as in `15.0.2+gitea-1.22.0`.
+fn obeys_permissions(version: &str) -> bool {
+    let numbers: Vec<u32> = version.split('.').take(2).map_while(|number| number.parse().ok()).collect();
+    !version.contains("gitea-") && numbers.len() == 2 && numbers[..] >= GITEA_WITH_PERMISSIONS[..]
+}
+
+/// Only the first rule that matches a branch applies, so each rule needs its lists.
+fn find_gap_in_rules(branch_rules: &[Value], tag_rules: &[Value]) -> Option<String> {
+    let has_lists = |rule: &&Value| {
+        (rule["enable_push"] == false || rule["enable_push_whitelist"] == true)
+            && rule["enable_merge_whitelist"] == true
+    };
+
+    if !branch_rules.iter().any(|rule| rule["rule_name"] == ALL_REFS) {
+        return Some("no rule protects all branches".to_owned());
+    }
+    if let Some(open) = branch_rules.iter().find(|rule| !has_lists(rule)) {
+        return Some(format!("the branch rule {} does not list who may push and merge", open["rule_name"]));
+    }
+    let has_tag_rule = tag_rules.iter().any(|rule| rule["name_pattern"] == ALL_REFS);
+    (!has_tag_rule).then(|| "no rule protects all git tags".to_owned())
+}
+
 fn explain_login_failure(home: &ForgeRepository, error: &Error) -> Error {
     let message = format!("cannot read the settings of {}; nothing was written", home.url());
     let hint = match error.hint_text() {
@@ -214,4 +286,51 @@ fn explain_login_failure(home: &ForgeRepository, error: &Error) -> Error {
     };
 
     Error::new(error.kind(), message).hint(hint.to_owned()).caused_by(error.to_string_with_causes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_recent_gitea_obeys_permissions() {
+        for version in ["1.26.0", "1.27.0+dev-12-g5f1c2d9", "2.0.1"] {
+            assert!(obeys_permissions(version), "{version}");
+        }
+        for version in ["1.25.5", "1.9.6", "15.0.2+gitea-1.22.0", "1.21.11+0", "2", "development", ""] {
+            assert!(!obeys_permissions(version), "{version}");
+        }
+    }
+
+    #[test]
+    fn each_branch_rule_needs_its_lists() {
+        let rule = |name: &str, [push, push_list, merge_list]: [bool; 3]| {
+            json!({
+                "rule_name": name, "enable_push": push,
+                "enable_push_whitelist": push_list, "enable_merge_whitelist": merge_list,
+            })
+        };
+        let all = rule("**", [true; 3]);
+        for (branches, tags, expected) in [
+            (vec![all.clone()], "**", ""),
+            (vec![rule("main", [false, false, true]), all.clone()], "**", ""),
+            (vec![rule("main", [true; 3])], "**", "no rule protects all branches"),
+            (vec![all.clone()], "v*", "no rule protects all git tags"),
+            (
+                vec![rule("**", [true, true, false])],
+                "**",
+                "the branch rule \"**\" does not list who may push and merge",
+            ),
+            (
+                vec![rule("dev", [true, false, true]), all],
+                "**",
+                "the branch rule \"dev\" does not list who may push and merge",
+            ),
+        ] {
+            assert_eq!(
+                find_gap_in_rules(&branches, &[json!({ "name_pattern": tags })]).unwrap_or_default(),
+                expected
+            );
+        }
+    }
 }

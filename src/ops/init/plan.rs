@@ -143,6 +143,9 @@ impl InitPlan {
     /// Writes the key and the files. With `forge`, it also stores the secrets and protects the git tags.
     pub(crate) async fn apply(&self, forge: Option<ForgeApi>) -> Result<ForgeChanges, Error> {
         if let Some(key) = &self.new_key {
+            if let Some(forge) = &forge {
+                forge.check_key_is_safe(&self.project).await?;
+            }
             key.save()?;
         }
 

@@ -27,6 +27,22 @@ impl PrivateSigstore {
         self.files.iter().any(|file| file.path == path)
     }
 
+    /// For jobs without a private trusted root, which would use the public Sigstore instead of the named service.
+    pub(crate) fn refuse_services_without_root(
+        read_variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<(), Error> {
+        let mut names = ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG"].into_iter().chain(ADDRESS_VARIABLES);
+        let Some(name) = names.find(|name| read_variable(name).is_some()) else { return Ok(()) };
+
+        Err(Error::invalid_request(format!(
+            "nothing was written: {name} is set, but without a trusted root, the jobs would use the public Sigstore"
+        ))
+        .hint(
+            "for your own Sigstore, set QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG. For the public log, add \
+             `--transparency rekor`",
+        ))
+    }
+
     /// Reads the files and addresses in the variables; `None` if the jobs need no private trusted root.
     ///
     /// # Errors

@@ -707,10 +707,15 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
         let services =
             [("QUORATE_REKOR_URL", "https://log.example"), ("QUORATE_TSA_URL", "https://time.example")];
         let key = ["--public-key", "../ci.key.pub"];
-        let run = init(&[("QUORATE_TUF_URL", "https://tuf.example")], &[&key[..], &["--dry-run"]].concat());
-        assert!(run.exits(0).stderr.contains("the jobs will use the public Sigstore"));
-        let run = init(&services, &[&key[..], &["--dry-run"]].concat());
-        assert!(run.exits(0).stderr.contains("QUORATE_REKOR_URL is set, but"));
+        for service in [("QUORATE_TUF_URL", "https://tuf.example"), services[0], services[1]] {
+            init(&[service], &key)
+                .exits(2)
+                .fails_with(&format!("{} is set, but without a trusted root", service.0));
+            init(&[service], &[&key[..], &["--transparency=timestamp"]].concat()).exits(2);
+            for level in ["--transparency=rekor", "--transparency=none"] {
+                init(&[service], &[&key[..], &[level, "--dry-run"]].concat()).exits(0);
+            }
+        }
         let all = [&services[..], &[("QUORATE_TRUSTED_ROOT", "../root.json")]].concat();
         for wrong in
             [("QUORATE_TRUSTED_ROOT", "../ci.key"), ("QUORATE_REKOR_URL", "https://me:hidden@log.example")]

@@ -152,7 +152,7 @@ fn equal_images_with_different_nar_hashes_get_the_line_for_the_policy() {
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
     for (_, system) in [AMD64, ARM64] {
-        env.attest(&release, "garnix", system, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+        env.attest(&release, "garnix", system, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     }
 
     let refused = env.quorate(&["promote", &release.reference]).exits(1).notes("the images are equal");

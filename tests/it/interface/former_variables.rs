@@ -44,7 +44,7 @@ fn a_former_variable_hides_no_dissent() {
     let env = TestEnv::start();
     let release = env.approved_candidate("git-1", "1");
     let votes = format!("{}-votes", env.repository());
-    let dissent = ["--sequence", "1", "--nar-hash", OTHER_NAR_HASH, "--votes-to", &votes];
+    let dissent = ["--sequence", "1", "--record-dissent", "--nar-hash", OTHER_NAR_HASH, "--votes-to", &votes];
     env.attest(&release, "basement", AMD64.1, &dissent).exits(0);
 
     for command in [&["verify"][..], &["promote", "--tag", "latest", "--dry-run"]] {

@@ -328,14 +328,14 @@ fn a_vote_for_another_commit_than_the_candidate_is_refused() {
         (run.code, run.stderr.contains(&format!("the tag `{candidate}` names the commit")))
     };
 
-    let (signed, warned, refused) = ((0, false), (0, true), (2, true));
-    assert_eq!(candidates.map(vote), [signed, signed, warned, signed, signed, signed]);
+    let (signed, refused) = ((0, false), (2, true));
+    assert_eq!(candidates.map(vote), [signed, signed, refused, (2, false), signed, signed]);
 
     user.run("echo '# edited' >> quorate.toml; echo new > other; git add other").exits(0);
     let attest = "quorate attest APP:git-v1.4.3 --key ../home.key --result result-amd64";
     user.run(attest).exits(2).notes("needs a candidate of its own");
     run_git(&user.env.path("app"), &["commit", "-q", "-a", "-m", "policy"]);
-    assert_eq!(candidates.map(vote), [refused, refused, warned, signed, signed, signed]);
+    assert_eq!(candidates.map(vote), [refused, refused, refused, signed, signed, signed]);
 }
 
 #[test]

@@ -26,7 +26,16 @@ fn no_key_is_generated_where_git_would_add_it() {
     run_git(&env.path("app"), &["add", "."]);
     assert_eq!(run_git(&env.path("app"), &["ls-files"]), ".gitignore\nignored.key.pub");
 
-    run("cd app; quorate anchor key r.example/app log.key").exits(0).notes("warning: `git add`");
+    let refused = run("cd app; quorate anchor key r.example/app log.key").exits(2).stderr;
+    assert_eq!(refused.lines().last(), Some("quorate anchor key r.example/app ../log.key"));
+    assert!(!env.path("app/log.key").exists());
+    let line = run("cd app; quorate anchor key r.example/app ../log.key").exits(0).stdout;
+    run("cd app; quorate anchor key r.example/app secrets/log.key").exits(0);
+    // For an existing key, the command only prints its line.
+    assert_eq!(
+        run("cd app; cp ../log.key .; quorate anchor key r.example/app log.key").exits(0).stdout,
+        line
+    );
 }
 
 #[test]

@@ -160,8 +160,6 @@ fn an_unreadable_policy_stops_a_vote_unless_options_decide_where_it_goes() {
     assert_eq!(env.bed.log.size(), 0);
 
     attest(&[], "").exits(0).notes("not checked with a policy");
-    std::fs::remove_file(env.path("quorate.toml")).unwrap();
-    attest(&[ALL_SERVICES, &["QUORATE_POLICY"]].concat(), &instance).exits(0);
 }
 
 #[test]
@@ -229,6 +227,25 @@ fn a_policy_on_the_disk_without_a_log_stops_the_log_of_a_committed_policy() {
     assert_eq!(env.bed.log.size(), 6);
 }
 
+#[test]
+fn without_a_policy_only_an_option_sends_a_vote_to_the_log() {
+    let (env, release) = start_with_level("none");
+    let (_tuf, instance) = publish_services(&env);
+    std::fs::create_dir(env.path("deploy")).unwrap();
+    std::fs::rename(env.path("quorate.toml"), env.path("deploy/quorate.toml")).unwrap();
+    let attest = |options: &str| format_attest(&release.reference, &format!("--key github.key {options}"));
+    let unset = &[ALL_SERVICES, &["QUORATE_POLICY"]].concat();
+
+    run_without(&env, unset, &attest(&instance)).exits(2).fails_with("there is no policy, and no option");
+    run_without(&env, unset, &attest("--transparency none")).exits(0);
+    assert_eq!(env.bed.log.size(), 0);
+
+    run_without(&env, unset, &attest(&format!("{instance} --transparency rekor"))).exits(0);
+    // The variables of the test name the services.
+    run_without(&env, &["QUORATE_POLICY"], &attest("--again")).exits(0);
+    assert_eq!(env.bed.log.size(), 4);
+}
+
 /// The image does not exist, so each run ends before it contacts a signing service.
 #[test]
 fn a_private_repository_only_signs_in_public_if_options_choose_that() {
@@ -252,6 +269,17 @@ fn a_private_repository_only_signs_in_public_if_options_choose_that() {
         write_token(claim, visibility);
         run_without(&env, ALL_SERVICES, &format!("{line} --identity-token token")).exits(2).notes(refusal);
     }
+
+    // The token of Buildkite, CircleCI or Forgejo.
+    write_token("pipeline_slug", "app");
+    for options in ["", "--transparency rekor --only-public-source"] {
+        run_without(&env, ALL_SERVICES, &attest(&format!("--identity-token token {options}")))
+            .exits(2)
+            .notes("does not state that this repository is public");
+    }
+    run_without(&env, ALL_SERVICES, &attest("--offline --identity-token token --transparency rekor"))
+        .exits(2)
+        .notes("error: there is no image");
 
     let own_fulcio = format!("--identity-token token --fulcio-url {}", env.bed.log.url());
     for (visibility, unset, options) in [

@@ -366,22 +366,32 @@ impl<'a> ForgeProject<'a> {
     /// `init` creates the key and the token, stores both, and protects the git tags.
     fn follow_steps_of_init(&mut self) {
         self.run_init(&format!("{USER}:wrong"), &[]).exits(2).fails_with("refused the login");
+        self.unprotect_all_refs();
+        self.run_init(&format!("{USER}:{PASSWORD}"), &[])
+            .exits(2)
+            .fails_with("no rule protects all branches");
+        assert_eq!(
+            self.gitea.call("GET", &format!("repos/{REPOSITORY}/actions/secrets"), &Value::Null),
+            json!([])
+        );
         assert!(!self.checkout().join("quorate.toml").exists());
+
+        self.protect_all_refs();
         let advice = self.run_init(&format!("{USER}:{PASSWORD}"), &[]).exits(0).stderr;
         let steps = [
             "every branch can read the secrets",
-            "3. provide a runner",
-            "4. the jobs fetch",
-            "5. commit the files",
-            "6. build twice",
-            "7. release:",
+            "2. provide a runner",
+            "3. the jobs fetch",
+            "4. commit the files",
+            "5. build twice",
+            "6. release:",
         ];
         for text in steps.into_iter().chain(RUNNER_LABELS) {
             assert_contains(&advice, text);
         }
         let rules = self.gitea.call("GET", &format!("repos/{REPOSITORY}/tag_protections"), &Value::Null);
         assert_eq!(
-            (&rules[0]["name_pattern"], &rules[0]["whitelist_usernames"]),
+            (&rules[1]["name_pattern"], &rules[1]["whitelist_usernames"]),
             (&json!("v*"), &json!([USER]))
         );
 

@@ -73,7 +73,30 @@ impl<'a> ForgeProject<'a> {
         let project =
             Self { gitea, home, programs, log, tsa, advice: String::new(), releases: BTreeMap::new() };
         project.git(&["remote", "add", "origin", &origin]);
+        project.protect_all_refs();
         project
+    }
+
+    /// Adds the rules of the guide. The pinned Gitea is older than 1.26, so `init` stores no key without them.
+    pub(crate) fn protect_all_refs(&self) {
+        let branches = json!({
+            "rule_name": "**",
+            "enable_push": true, "enable_push_whitelist": true, "push_whitelist_usernames": [USER],
+            "enable_merge_whitelist": true, "merge_whitelist_usernames": [USER],
+        });
+        let git_tags = json!({ "name_pattern": "**", "whitelist_usernames": [USER] });
+        for (kind, rule) in [("branch_protections", branches), ("tag_protections", git_tags)] {
+            self.gitea.call("POST", &format!("repos/{REPOSITORY}/{kind}"), &rule);
+        }
+    }
+
+    /// Deletes the rules of [`Self::protect_all_refs`].
+    pub(crate) fn unprotect_all_refs(&self) {
+        let tag_rules = self.gitea.call("GET", &format!("repos/{REPOSITORY}/tag_protections"), &Value::Null);
+        let of_all = tag_rules.as_array().unwrap().iter().find(|rule| rule["name_pattern"] == "**").unwrap();
+        for rule in ["branch_protections/**".to_owned(), format!("tag_protections/{}", of_all["id"])] {
+            self.gitea.call("DELETE", &format!("repos/{REPOSITORY}/{rule}"), &Value::Null);
+        }
     }
 
     pub(crate) fn checkout(&self) -> PathBuf {

@@ -4,9 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use libtest_mimic::Trial;
-use quorate_support::peers::registries::USER;
 use quorate_support::peers::{Peer, Peers};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::forge_project::VotesIn::ProjectRepository;
 use super::forge_project::{ForgeProject, REPOSITORY, RUNNER_LABELS, WORKFLOW, assert_contains};
@@ -84,7 +83,7 @@ fn push_with_job_token([gitea, modules, runner, node, bwrap, buildkit]: [&Path; 
     let _runner = gitea.start_runner([runner, node, bwrap, buildkit], &RUNNER_LABELS);
     let mut project = adopt_quorate(&gitea, buildkit);
     assert_contains(&project.read(WORKFLOW), READ_ONLY_TOKEN);
-    assert_contains(&project.advice, "protect all branches and all git tags (`**`)");
+    project.unprotect_all_refs();
 
     project.write(".gitea/workflows/push.yml", PUSH_REFS);
     let first = project.push_version("1.0.0");
@@ -98,23 +97,11 @@ fn push_with_job_token([gitea, modules, runner, node, bwrap, buildkit]: [&Path; 
     // The pinned Gitea is older than 1.26, and ignores `permissions`.
     assert_pushes("pushed");
 
-    for (kind, rule) in list_advised_rules() {
-        gitea.call("POST", &format!("repos/{REPOSITORY}/{kind}"), &rule);
-    }
+    project.protect_all_refs();
     assert_pushes("refused");
 
     let second = project.push_version("1.0.1");
     project.finish_release(&second, "1.0.1", ProjectRepository);
-}
-
-fn list_advised_rules() -> [(&'static str, Value); 2] {
-    let branches = json!({
-        "rule_name": "**",
-        "enable_push": true, "enable_push_whitelist": true, "push_whitelist_usernames": [USER],
-        "enable_merge_whitelist": true, "merge_whitelist_usernames": [USER],
-    });
-    let git_tags = json!({ "name_pattern": "**", "whitelist_usernames": [USER] });
-    [("branch_protections", branches), ("tag_protections", git_tags)]
 }
 
 fn check_token_limits() {

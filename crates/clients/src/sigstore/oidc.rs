@@ -107,10 +107,22 @@ impl IdentityTokenSource {
     }
 }
 
+/// Whether the repository of a job is public. Only GitHub and GitLab state that in their tokens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RepositoryVisibility {
+    Public,
+    Private,
+    Unstated,
+}
+
 impl IdentityToken {
-    /// Whether the token states that its repository is not public.
-    pub fn is_of_private_repository(&self) -> bool {
-        self.claims.repository_visibility.as_deref().is_some_and(|visibility| visibility != "public")
+    /// What the token states about its repository.
+    pub fn visibility(&self) -> RepositoryVisibility {
+        match self.claims.repository_visibility.as_deref() {
+            Some("public") => RepositoryVisibility::Public,
+            Some(_) => RepositoryVisibility::Private,
+            None => RepositoryVisibility::Unstated,
+        }
     }
 
     fn parse(text: Secret, now: Timestamp, audience: &str) -> Result<Self, String> {

@@ -178,12 +178,16 @@ impl InitAdvice<'_> {
         }
 
         steps.extend(self.describe_secrets());
-        if matches!(forge, Forge::Forgejo | Forge::Gitea) {
+        // `init` only stores the key if the forge needs no such rules, or has them.
+        let has_stored_key = self.forge_changes.stored_secrets.contains(&CiSecret::BuilderKey);
+        if matches!(forge, Forge::Forgejo | Forge::Gitea) && !has_stored_key {
             steps.push(AdviceParagraph::new(
                 "protect all branches and all git tags (`**`) with lists of the people who may push and merge. For git tags, \
                  list only those who may release. On Forgejo, and on Gitea before 1.26, a build can otherwise push a workflow \
                  that reads the key",
             ));
+        }
+        if matches!(forge, Forge::Forgejo | Forge::Gitea) {
             steps.push(AdviceParagraph::new(
                 "give the token an account of its own, in a team that can only write packages: every branch can read the secrets, so all who can push one can release",
             ));
