@@ -402,8 +402,12 @@ impl<'a> JudgingContext<'a> {
         }
 
         let origins = self.origin_repositories(location);
-        let unread =
+        let failures =
             self.with_client(client).without_mirrors().add_origin_votes(location, &origins, parts).await;
+        // An outage is the least severe failure, and that of the origin matters most among them.
+        let unread = failures
+            .into_iter()
+            .min_by_key(|unread| (unread.failure.is_outage(), !unread.is_origin_of(&with_own_votes.verdict)));
         let unread = match unread {
             Some(unread) if is_in_share && self.registry.is_over_memory_limit() => {
                 return Err(unread.into_error());
@@ -595,15 +599,15 @@ impl<'a> JudgingContext<'a> {
     }
 
     /// Adds the votes in the [origin repositories](Self::origin_repositories) to `parts`.
-    /// Returns the most severe failure to read one of them.
+    /// Returns the failures to read them.
     async fn add_origin_votes(
         &self,
         location: ImageRepositories<'_>,
         origins: &BTreeSet<&Repository>,
         parts: &mut ImageParts,
-    ) -> Option<UnreadVotes> {
+    ) -> Vec<UnreadVotes> {
         if origins.is_empty() {
-            return None;
+            return Vec::new();
         }
 
         let mut reads = Vec::new();
@@ -635,10 +639,7 @@ impl<'a> JudgingContext<'a> {
                 }
             }
         }
-        // An outage is the least severe failure.
-        let (outages, severe): (Vec<_>, Vec<_>) =
-            failures.into_iter().partition(|unread| unread.failure.is_outage());
-        severe.into_iter().chain(outages).next()
+        failures
     }
 }
 

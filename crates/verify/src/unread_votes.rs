@@ -18,6 +18,12 @@ pub struct UnreadVotes {
 }
 
 impl UnreadVotes {
+    /// Whether the counted votes of an approval were signed for this repository, so that it also gets their dissents.
+    pub fn is_origin_of(&self, verdict: &Verdict) -> bool {
+        verdict.approval().is_some()
+            && verdict.group.as_ref().is_some_and(|group| group.name == self.repository)
+    }
+
     /// The error of a run that needs these votes.
     pub fn into_error(self) -> Error {
         let Self { repository, failure, is_out_of_time } = self;

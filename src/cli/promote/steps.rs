@@ -22,7 +22,7 @@ use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use quorate_verify::policy::requested_quorum::RequestedQuorum;
-use quorate_verify::policy::{ImageRule, Policy, VerdictPurpose};
+use quorate_verify::policy::{ImageRule, Policy, RequiredQuorum, VerdictOutcome, VerdictPurpose};
 use url::Url;
 
 use crate::cli::command::CommandOutput;
@@ -37,6 +37,9 @@ use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::promote::{
     FollowedBranch, PromoteRequest, PromotionPolicy, PromotionProgress, continue_promotion,
 };
+
+const LOWER_COPY_HINT: &str =
+    "a copy needs the quorum of `verify`. To copy for a lower environment, name it with `--environment`";
 
 /// What the user has decided about a promotion. None of it depends on the policy, which can change during a wait.
 pub(super) struct PromoteSettings<'a> {
@@ -113,6 +116,12 @@ impl PromoteSettings<'_> {
         self.to.as_ref().unwrap_or(&self.image.reference.repository)
     }
 
+    /// The quorum of `verify`, if only the copy raises the quorum to it.
+    fn find_quorum_of_copy<'p>(&self, policy: &'p Policy) -> Option<&'p RequiredQuorum> {
+        let destination = self.to.as_ref().filter(|to| **to != self.image.reference.repository)?;
+        self.quorum.raise_for_copy(policy, destination, &self.tags)
+    }
+
     fn connect(&self, session: &CommandSession) -> Result<Registry, Error> {
         let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
         if *self.destination() != self.image.reference.repository {
@@ -143,6 +152,7 @@ impl PromoteSettings<'_> {
 
         let raised_quorum =
             self.quorum.resolve(policy, destination, &VerdictPurpose::Promote(self.tags.clone()))?;
+        let raised_quorum = self.find_quorum_of_copy(policy).cloned().or(raised_quorum);
         let untag = self.list_tags_to_remove(policy)?;
 
         let services = &mut keys.record_services;
@@ -226,10 +236,13 @@ impl PromoteSettings<'_> {
         let is_platform_image =
             report.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::NotAnIndex);
         let job_hint = self.job_commit.as_ref().and_then(|commit| advise_on_commit_of_job(&report, commit));
+        let lacks_quorum_of_copy = matches!(report.verdict.outcome, VerdictOutcome::Short)
+            && self.find_quorum_of_copy(policy).is_some();
+        let hints = job_hint.into_iter().chain(lacks_quorum_of_copy.then(|| LOWER_COPY_HINT.to_owned()));
         let warnings = report.list_warnings();
         let mut output = to_command_output(report, policy).with_warnings(warnings);
         output.error = output.error.map(|error| complete_missing_option(error, session));
-        output.error = output.error.map(|error| job_hint.into_iter().fold(error, Error::add_hint));
+        output.error = output.error.map(|error| hints.fold(error, Error::add_hint));
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }

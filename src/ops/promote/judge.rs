@@ -21,7 +21,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::{ReleaseExpectations, Verdict, VerdictPurpose, decide};
-use quorate_verify::unread_votes::{is_valid_without_unread_votes, lacks_votes};
+use quorate_verify::unread_votes::{UnreadVotes, is_valid_without_unread_votes, lacks_votes};
 use serde_json::json;
 
 use super::current_tags::EarlyTags;
@@ -87,7 +87,14 @@ impl PromotionRun<'_> {
     async fn judge_with_version_tags(&self, image: &RawManifest) -> Result<Judgement, Error> {
         let votes = self.fetch_votes_at_source(image).await?;
         let version_tags = self.version_tag_reader().read(&votes.gathered).await?;
-        let judged = self.decide_with_version_tags(votes, &version_tags)?;
+        let mut judged = self.decide_with_version_tags(votes, &version_tags)?;
+
+        // A check is repeated after the outage, but a tag stays.
+        let is_needed =
+            |unread: &mut UnreadVotes| !self.request.allow_rollback && unread.is_origin_of(&judged.verdict);
+        if let Some(origin) = judged.unread_origin.take_if(is_needed) {
+            return Err(origin.into_error());
+        }
 
         let mut remarks = Vec::new();
         if judged.is_approved_without_origin() {

@@ -171,10 +171,9 @@ impl PromotionRun<'_> {
         let recorded = async {
             let promoted = state.release.image.clone();
             state.release.report.record = Box::pin(self.sign_record(&promoted, journal)).await?;
-            state.release.report.risks.extend(self.warn_of_expired_record(&promoted));
             Box::pin(self.add_to_release_logs(&mut state)).await?;
             state.release.report.risks.extend(self.warn_of_expired_votes(&state.plan.writes));
-            Box::pin(self.record_newer_releases(&mut state, journal)).await
+            Box::pin(self.record_newer_releases(&state.plan, journal)).await
         };
         let recorded = recorded.await;
         state.continue_after(recorded).map(RecordedPromotion)
@@ -270,11 +269,7 @@ impl PromotionRun<'_> {
     }
 
     /// A newer release that gets a tag needs its record, too. Otherwise tools that check records would refuse the tag.
-    async fn record_newer_releases(
-        &self,
-        PromotionState { release, plan }: &mut PromotionState,
-        journal: &mut Journal,
-    ) -> Result<(), Error> {
+    async fn record_newer_releases(&self, plan: &TagWritePlan, journal: &mut Journal) -> Result<(), Error> {
         if plan.is_refused {
             return Ok(());
         }
@@ -283,7 +278,6 @@ impl PromotionRun<'_> {
         for image in plan.writes.iter().filter_map(TagWrite::newer_target) {
             if recorded.insert((image.approval.digest(), image.approval.quorum())) {
                 self.sign_record(image, journal).await?;
-                release.report.risks.extend(self.warn_of_expired_record(image));
             }
         }
         Ok(())
@@ -395,7 +389,6 @@ impl PromotionRun<'_> {
                 self.search_newer_release(&write.target().approval, &request, &new_tags).await?
             {
                 let current_digest = self.move_to_newer_release(tag, &newer, journal).await?;
-                release.report.risks.extend(self.warn_of_expired_record(&newer.image));
                 write.record_newer_release(newer, current_digest);
             }
         }

@@ -11,23 +11,11 @@ use super::tag_state::TagWrite;
 use super::{ApprovedImage, PromotionRun};
 use crate::ops::anchor::{MovingTag, ProtectionGap, UnprotectedTag};
 
-const EXPIRED_VOTES: &str = "the votes are older than `verify_max_age`";
-const RENEWAL_ADVICE: &str =
+pub(super) const EXPIRED_VOTES: &str = "the votes are older than `verify_max_age`";
+pub(super) const RENEWAL_ADVICE: &str =
     "Have the builders build the release again, and renew their votes with `attest --again`";
 
 impl PromotionRun<'_> {
-    /// With `--record`: a warning if the votes are recent enough for a promotion, but not for `verify`.
-    pub(super) fn warn_of_expired_record(&self, image: &ApprovedImage) -> Option<String> {
-        self.request.record_signer?;
-        self.has_expired_quorum(image, None).then(|| {
-            format!(
-                "`verify` refuses {} ({EXPIRED_VOTES}), but cosign and Kyverno accept its record under any tag. \
-                 {RENEWAL_ADVICE}, or leave out `--record`",
-                image.approval.digest()
-            )
-        })
-    }
-
     /// A warning for the tags whose votes are recent enough for a promotion, but not for `verify`.
     pub(super) fn warn_of_expired_votes(&self, writes: &[TagWrite]) -> Option<String> {
         let rules = self.context.policy.rules_for_repository(self.request.destination());
@@ -36,15 +24,15 @@ impl PromotionRun<'_> {
         }
 
         let due = writes.iter().filter(|write| write.is_due());
-        let expired = due.filter(|write| self.has_expired_quorum(write.target(), Some(write.tag())));
+        let expired = due.filter(|write| self.has_expired_quorum(write.target(), write.tag()));
         let tags: Vec<_> = expired.map(|write| format!("`{}`", write.tag())).collect();
         (!tags.is_empty()).then(|| {
             format!("`verify` refuses {}, because {EXPIRED_VOTES}. {RENEWAL_ADVICE}", tags.join(", "))
         })
     }
 
-    fn has_expired_quorum(&self, image: &ApprovedImage, tag: Option<&Tag>) -> bool {
-        let expected = ReleaseExpectations { tag: tag.cloned(), ..ReleaseExpectations::default() };
+    fn has_expired_quorum(&self, image: &ApprovedImage, tag: &Tag) -> bool {
+        let expected = ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() };
         let verdict = decide(self.context.policy, &image.candidate, &image.evidence, clock::now(), &expected);
         verdict.approval().is_none() && verdict.has_expired_quorum()
     }

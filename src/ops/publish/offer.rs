@@ -12,9 +12,7 @@ use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::offers::OfferSkipCause;
 use quorate_verify::policy::plan::publisher::OfferStep;
 use quorate_verify::policy::plan::tag_names::{TagName, VersionOffer};
-use quorate_verify::policy::requested_quorum::{
-    RequestedQuorum, find_higher_quorum_of_verify, find_stricter_environment,
-};
+use quorate_verify::policy::requested_quorum::{RequestedQuorum, find_stricter_environment};
 use quorate_verify::policy::{Approval, ReleaseExpectations, VerdictPurpose};
 
 use super::PublishRun;
@@ -182,10 +180,10 @@ impl PublishRun<'_> {
     /// The arguments with the quorum of `verify`, if they need fewer operators and `--environment` does not allow that.
     fn raise_to_quorum_of_verify(&self, arguments: &PromoteArguments) -> Option<PromoteArguments> {
         let request = self.request;
-        let needed = find_higher_quorum_of_verify(request.policy, request.public, &arguments.tags)?;
-        let is_lower =
-            request.environment.is_none() && request.quorum.is_none_or(|given| given < needed.quorum);
-        is_lower.then(|| PromoteArguments { raised_quorum: Some(needed.clone()), ..arguments.clone() })
+        let requested =
+            RequestedQuorum { operators: request.quorum, environment: request.environment.as_deref() };
+        let needed = requested.raise_for_copy(request.policy, request.public, &arguments.tags)?;
+        Some(PromoteArguments { raised_quorum: Some(needed.clone()), ..arguments.clone() })
     }
 
     /// Whether an earlier run has copied the votes that `tag` needs. A tag that moves alone may leave no other sign.

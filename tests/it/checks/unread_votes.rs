@@ -66,7 +66,13 @@ impl MirroredRelease {
 }
 
 fn dissent(env: &TestEnv, release: &Release) -> ProgramOutput {
-    env.attest(release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"]).exits(0)
+    env.attest(
+        release,
+        "basement",
+        AMD64.1,
+        &["--record-dissent", "--nar-hash", OTHER_NAR_HASH, "--sequence", "1"],
+    )
+    .exits(0)
 }
 
 #[test]
@@ -77,7 +83,7 @@ fn a_later_dissent_at_the_origin_counts_in_a_mirror() {
     assert_eq!(mirrored.judge("a builder dissents"), [(1, true); 4]);
     // The node has kept the dissent. The other commands cannot know it.
     mirrored.env.bed.registry.add_fault(Fault::status(503));
-    assert_eq!(mirrored.judge("may have a dissent"), [(0, true), (0, true), (0, true), (1, false)]);
+    assert_eq!(mirrored.judge("may have a dissent"), [(0, true), (0, true), (3, false), (1, false)]);
 }
 
 #[test]
@@ -85,7 +91,7 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
     let mirrored = MirroredRelease::new();
     let origin = &mirrored.env.bed.registry;
     origin.add_fault(Fault::new(FaultAction::Reset));
-    assert_eq!(mirrored.judge("may have a dissent"), [(0, true); 4]);
+    assert_eq!(mirrored.judge("may have a dissent"), [(0, true), (0, true), (3, false), (0, true)]);
     let report = mirrored.run(&["verify", &format!("{}:1.0.0", mirrored.repository()), "-o", "json"]).json();
     assert_eq!(report["notes"][0]["code"], "origin-unread");
     origin.clear_faults();
@@ -95,6 +101,26 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
     assert_eq!([verify, pack, promote], [(3, true); 3]);
     // The votes that the node has kept bridge a refused login.
     assert_eq!(node, 0);
+}
+
+#[test]
+fn only_a_rollback_moves_a_tag_while_the_origin_is_down() {
+    let mirrored = MirroredRelease::new();
+    let MirroredRelease { env, mirror, .. } = &mirrored;
+    // This repository of `names` is down too, and sorts before the origin.
+    let policy = std::fs::read_to_string(env.path("mirror.toml")).unwrap();
+    env.write("mirror.toml", policy.replace("names = [", &format!("names = [\"{}/acme/a\", ", env.host())));
+    let image = format!("{}:1.0.0", mirrored.repository());
+    let promote = |more: &[&str]| mirrored.run(&[&["promote", &image, "--tag=latest"], more].concat());
+
+    env.bed.registry.add_fault(Fault::status(503).path("/acme/a/"));
+    promote(&["--dry-run"]).exits(0);
+
+    env.bed.registry.add_fault(Fault::status(503));
+    mirror.clear_requests();
+    promote(&[]).exits(3).fails_with(&format!("the votes in `{}`", env.repository()));
+    assert!(mirror.writes().is_empty());
+    promote(&["--allow-rollback"]).exits(0);
 }
 
 #[test]

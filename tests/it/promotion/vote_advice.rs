@@ -334,11 +334,15 @@ quorate verify server1.example/acme/app:1.1.0
 "#]]);
 
     env.quorate(&["key", "generate", "gate.key"]).exits(0);
-    let rollback = ["--tag", "latest", "--allow-rollback", "--record", "--key", "gate.key"];
-    let run = env.promote(&old, &rollback).exits(0);
-    assert!(!run.stderr.contains("environment"), "{}", run.stderr);
-    run.notes("`verify` refuses `latest`, because the votes are older than `verify_max_age`")
-        .notes("(the votes are older than `verify_max_age`), but cosign");
+    let rollback = ["--tag", "latest", "--allow-rollback"];
+    let refused = env.promote(&old, &[&rollback[..], &["--record", "--key", "gate.key"]].concat()).exits(2);
+    assert!(!refused.stderr.contains("environment"), "{}", refused.stderr);
+    refused.notes("gets no record").notes("the votes are older than `verify_max_age`");
+    assert_ne!(env.tag_digest("latest"), Some(old.digest.clone()));
+
+    env.promote(&old, &rollback)
+        .exits(0)
+        .notes("`verify` refuses `latest`, because the votes are older than `verify_max_age`");
 }
 
 #[test]

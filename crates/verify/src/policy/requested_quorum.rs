@@ -69,6 +69,19 @@ impl RequestedQuorum<'_> {
         let quorum = self.operators.map_or(*quorum, |raised| raised.max(*quorum));
         Ok(Some(RequiredQuorum { quorum, environment: Some(name.to_owned()) }))
     }
+
+    /// The quorum of `verify`, if a copy to `repository` with these tags would otherwise need fewer operators. Only an
+    /// environment in the request allows that.
+    pub fn raise_for_copy<'p>(
+        self,
+        policy: &'p Policy,
+        repository: &Repository,
+        tags: &[Tag],
+    ) -> Option<&'p RequiredQuorum> {
+        let needed = find_higher_quorum_of_verify(policy, repository, tags)?;
+        (self.environment.is_none() && self.operators.is_none_or(|given| given < needed.quorum))
+            .then_some(needed)
+    }
 }
 
 /// The quorum that `verify` needs in `repository`, if a promotion of `tags` needs fewer operators.

@@ -75,7 +75,7 @@ fn a_record_needs_the_quorum_of_verify() {
     }
     assert_eq!(env.tag_digest("staging"), None);
     let copy = ["promote", &first.release.reference, "--to", public];
-    project.operate(&[&copy[..], &RECORD].concat()).exits(2).notes("gets no record");
+    project.operate(&[&copy[..], &RECORD].concat()).exits(1);
     assert!(project.registry.writes().is_empty());
 
     assert!(env.promote(&first.release, &[]).exits(0).json()["record"].is_null());
@@ -88,6 +88,48 @@ fn a_record_needs_the_quorum_of_verify() {
     promote(&second, &["--environment", "production"]).exits(1);
     project.vote(&second, "garnix");
     assert_eq!(promote(&second, &["--tag", "staging"]).exits(0).json()["record"]["action"], "attached");
+}
+
+#[test]
+fn a_copy_needs_the_quorum_of_verify() {
+    let project = Project::start(STAGING);
+    let [first, second] = [(); 2].map(|()| project.build(MAIN));
+    let copy = |build: &Build, options: &[&str]| {
+        project.operate(&[&["promote", &build.release.reference, "--to", &project.public], options].concat())
+    };
+
+    project.vote(&first, "github");
+    for options in [&[][..], &["--tag", "staging"], &["--dry-run"], &["--quorum", "1"]] {
+        copy(&first, options).exits(1).notes("a copy needs the quorum of `verify`");
+    }
+    assert!(project.registry.writes().is_empty());
+
+    project.env.promote(&first.release, &["--tag", "staging"]).exits(0);
+    copy(&first, &["--environment", "staging"]).exits(0);
+    project.assert_public(&[("staging", Some(&first))]);
+
+    project.vote(&second, "github");
+    project.vote(&second, "garnix");
+    copy(&second, &[]).exits(0);
+    project.assert_public(&[("staging", Some(&second))]);
+}
+
+#[test]
+fn expired_votes_get_no_record() {
+    let project =
+        Project::start("quorum = 2\nverify_max_age = '1s'\ntag = [{ name = 'edge', rule = 'forward' }]");
+    let env = &project.env;
+    env.quorate(&["key", "generate", "gate.key"]).exits(0);
+    let build = project.build(MAIN);
+    project.vote(&build, "github");
+    project.vote(&build, "garnix");
+    std::thread::sleep(std::time::Duration::from_secs(2));
+
+    env.promote(&build.release, &RECORD).exits(2).notes("gets no record").notes("`attest --again`");
+    assert_eq!(env.tag_digest("edge"), None);
+
+    env.edit_policy("'1s'", "'1h'");
+    assert_eq!(env.promote(&build.release, &RECORD).exits(0).json()["record"]["action"], "attached");
 }
 
 #[test]

@@ -98,7 +98,9 @@ impl Project {
 
     /// The third builder signs another result.
     pub(super) fn dissent(&self, build: &Build) {
-        let options = [&build.list_options()[..], &["--nar-hash", quorate_support::OTHER_NAR_HASH]].concat();
+        let options =
+            [&build.list_options()[..], &["--record-dissent", "--nar-hash", quorate_support::OTHER_NAR_HASH]]
+                .concat();
         self.env.attest(&build.release, "basement", quorate_support::AMD64.1, &options).exits(0);
     }
 
