@@ -19,7 +19,9 @@ use quorate_clients::registry::Registry;
 use quorate_clients::sigstore::trust::TrustedRootLocation;
 use quorate_cluster::containerd::ContainerdConfig;
 use quorate_cluster::review::ImageDecision;
-use quorate_cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
+use quorate_cluster::{
+    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage,
+};
 use quorate_report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
 use quorate_system::{clock, files};
 use quorate_types::error::{Error, ErrorKind};
@@ -237,6 +239,7 @@ impl NodeCheckArgs {
             session.warn(&warning);
         }
 
+        require_mode_of_nodes(cluster, &self.settings.folder)?;
         let mut containerd = self.read_containerd_config()?;
 
         let timeout = SignedDuration::try_from(session.timeout_or(timeouts::NODE_SECONDS))
@@ -283,6 +286,20 @@ impl NodeCheckArgs {
             .hint("run `containerd config dump | quorate node check`")
         })
     }
+}
+
+/// A node without a mode only warns, also if the webhook has the mode `enforce`.
+fn require_mode_of_nodes(cluster: Option<&ClusterSettings>, folder: &Path) -> Result<(), Error> {
+    let place = match cluster {
+        Some(cluster) if cluster.states_mode_of_nodes() => return Ok(()),
+        Some(_) => "above the first table of the cluster file".to_owned(),
+        None => format!("below `version = 1` in a new `{}`", folder.join("cluster.toml").display()),
+    };
+    Err(Error::invalid_request("no cluster file states `node`, so this node pulls unapproved images").hint(
+        format!(
+            "write `node = \"enforce\"` or `node = \"warn\"` {place}. So far, a missing mode has meant `warn`"
+        ),
+    ))
 }
 
 /// Adds the problem that the node refuses its pause image. If the node refuses nothing yet, returns a note instead.

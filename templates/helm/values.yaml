@@ -11,15 +11,15 @@ policy: ""
 # The content of each file that the policy names, by its path: --set-file 'files.github\.pub=github.pub'
 # With projects, each policy is here too: --set-file 'files.projects/shop/quorate\.toml=projects/shop/quorate.toml'
 files: {}
-# The content of the cluster file: modes, exemptions and projects.
+# The content of the cluster file: modes, exemptions and projects. Required, and it must state `mode`.
 cluster: ""
 # With `enforce`, only warn about Deployments and other objects that create Pods. Their Pods are still refused.
 refuseOnlyPods: false
 # What the API server does while the webhook is down: Fail or Ignore. Default: Fail if the cluster file has `enforce`.
 failurePolicy: ""
 # A Job runs `quorate webhook check` before each upgrade and rollback. With `enforce`, or without a value, it stops a change
-# that would refuse an image in use, or end a withdrawal, a revocation or the mode `enforce`. With `warn`, only invalid files
-# and certificates stop a change. With `skip`, no Job runs.
+# that would refuse an image in use, lower a quorum, or end a withdrawal, a revocation or the mode `enforce`. With `warn`, only
+# invalid files and certificates stop a change. With `skip`, no Job runs. Both also excuse a missing `mode`.
 upgradeCheck: enforce
 
 # Namespaces that are never checked, in addition to kube-system and the namespace of the release.

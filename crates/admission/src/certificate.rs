@@ -241,15 +241,27 @@ impl ServerCertificate {
 
 /// Checks that the webhook can start with a certificate, and that the API server accepts it for `server_name`. Returns a
 /// warning if it expires soon, or if only the API server can decide: it knows more kinds of certificates.
+///
+/// If the certificate `is_in_use` by the running webhook, its own faults are only a warning: the upgrade may bring the new one.
 pub fn check_server_certificate(
     files: ServerCertificateFiles<'_>,
     authority_file: Option<&Path>,
     server_name: &str,
+    is_in_use: bool,
 ) -> Result<Option<String>, Error> {
     const AUTHORITY_HINT: &str = "give `authority` the `ca.crt` from the folder of the certificate in the Secret \
         `quorate-webhook`. To replace the authority, first give it a file with the old and the new `ca.crt`";
     let failure = |why: &str, hint: &str| {
         Err(Error::invalid_request(format!("the API server could not verify the webhook: {why}")).hint(hint))
+    };
+
+    let own_fault = |why: &str| {
+        if !is_in_use {
+            return failure(why, RENEW_HINT);
+        }
+        Ok(Some(format!(
+            "the API server cannot verify the running webhook: {why}. To renew it, {RENEW_HINT}"
+        )))
     };
 
     let served = files.read()?;
@@ -267,10 +279,10 @@ pub fn check_server_certificate(
     match verify_chain(&chain, &authorities, server_name) {
         Ok(()) => Ok(describe_near_expiry(&served.chain)),
         Err(webpki::Error::CertExpired { .. } | webpki::Error::CertNotValidYet { .. }) => {
-            failure("its certificate is not valid now", RENEW_HINT)
+            own_fault("its certificate is not valid now")
         }
         Err(webpki::Error::CertNotValidForName(_)) => {
-            failure(&format!("its certificate is not for `{server_name}`"), RENEW_HINT)
+            own_fault(&format!("its certificate is not for `{server_name}`"))
         }
         Err(webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey) => {
             failure("its certificate is from another authority", AUTHORITY_HINT)

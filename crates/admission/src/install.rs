@@ -60,6 +60,7 @@ pub struct WebhookInstallRequest<'a> {
 pub struct WebhookInstallPlan {
     pub installation: WebhookInstallation,
     pub warnings: Vec<String>,
+    pub cluster: Option<ClusterSettings>,
 }
 
 /// Reads the files of a request, and returns the settings of the installation.
@@ -127,7 +128,7 @@ pub fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<Webhoo
         warnings.push(format!("{error}: {}", error.hint_text().unwrap_or_default()));
     }
 
-    Ok(WebhookInstallPlan { installation, warnings })
+    Ok(WebhookInstallPlan { installation, warnings, cluster: cluster.cloned() })
 }
 
 /// The warning that new nodes would not pull the image of the webhook.

@@ -1,4 +1,4 @@
-//! The withdrawals, revocations, minimal sequences and modes that end if a cluster gets other settings, as after a rollback.
+//! The withdrawals, revocations, minimal sequences, quorums and modes that end if a cluster gets other settings, as after a rollback.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use quorate_verify::policy::model::builder::{BuilderCredential, Revocation};
 use quorate_verify::policy::{ImageRule, Policy};
 
 use crate::by_project::ByProject;
-use crate::file::{ClusterSettings, ImageCoverage, find_image_coverage};
+use crate::file::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
 
 /// A policy, and the cluster's settings for it.
 pub type PolicyInCluster<'a> = (&'a Policy, Option<&'a ClusterSettings>);
@@ -22,7 +22,7 @@ pub fn list_ended_protections(
     new: &ByProject<PolicyInCluster<'_>>,
     now: Timestamp,
 ) -> BTreeSet<String> {
-    let mut ended = list_forgotten_modes(installed.others().1, new.others().1);
+    let mut ended = list_ended_modes(installed.others().1, new.others().1);
     for repository in list_examples(installed.values().chain(new.values())) {
         let (old_policy, old_cluster) = *installed.select(&repository);
         let (new_policy, new_cluster) = *new.select(&repository);
@@ -45,29 +45,30 @@ pub fn list_ended_protections(
 
         let change = PolicyChange { old: old_policy, new: new_policy, repository: &repository };
         let sentences = change.list_withdrawals(has_all_digests).into_iter();
-        let sentences = sentences.chain(change.list_sequences()).chain(change.list_revocations());
+        let sentences = sentences
+            .chain(change.list_sequences())
+            .chain(change.list_quorums())
+            .chain(change.list_revocations());
         let prefix = old_project.map_or_default(|name| format!("project `{name}`: "));
         ended.extend(sentences.map(|sentence| format!("{prefix}{sentence}")));
     }
     ended
 }
 
-/// A sentence for each namespace that would leave `enforce`, although the `new` cluster file states no mode for it.
-fn list_forgotten_modes(
-    installed: Option<&ClusterSettings>,
-    new: Option<&ClusterSettings>,
-) -> BTreeSet<String> {
-    let enforced = installed.into_iter().flat_map(ClusterSettings::list_enforced_namespaces);
-    let forgotten = enforced.filter(|name| new.and_then(|new| new.find_stated_mode(*name)).is_none());
+/// A sentence for each namespace that would leave `enforce`.
+fn list_ended_modes(installed: Option<&ClusterSettings>, new: Option<&ClusterSettings>) -> BTreeSet<String> {
+    let is_enforced = |settings: Option<&ClusterSettings>, name| {
+        settings.is_some_and(|settings| settings.find_mode(name) == EnforcementMode::Enforce)
+    };
+    let names = installed.into_iter().chain(new).flat_map(ClusterSettings::list_namespaces);
+    let ended = names.filter(|name| is_enforced(installed, *name) && !is_enforced(new, *name));
 
     let describe = |name: Option<&str>| {
         let subject = name
             .map_or("each namespace without a table".to_owned(), |name| format!("the namespace `{name}`"));
-        format!(
-            "{subject} would leave the mode `enforce`. If that is intended, state its `mode` in the cluster file"
-        )
+        format!("{subject} would leave the mode `enforce`")
     };
-    forgotten.map(describe).collect()
+    ended.map(describe).collect()
 }
 
 /// Whether `new` counts votes that the revocation or the `from` of `old` rejects.
@@ -151,22 +152,27 @@ impl PolicyChange<'_> {
     }
 
     fn list_sequences(&self) -> Vec<String> {
+        self.list_lowered("`min_sequence`", |rule| rule.min_sequence, Some(0))
+    }
+
+    /// An exemption is the stated way to run an image without a quorum.
+    fn list_quorums(&self) -> Vec<String> {
+        self.list_lowered("the quorum", |rule| rule.run.quorum.get().into(), None)
+    }
+
+    /// A sentence for each rule whose `limit` would fall. `if_exempt` is the limit of a repository that becomes exempt.
+    fn list_lowered(&self, name: &str, limit: fn(&ImageRule) -> u64, if_exempt: Option<u64>) -> Vec<String> {
         let new_rules = self.new_rules();
         let describe_lowering = |old: &ImageRule| {
             let shares_target = |new: &&&ImageRule| {
                 old.targets.is_empty() || new.targets.is_empty() || !old.targets.is_disjoint(&new.targets)
             };
             let lowest = match self.new {
-                Some(_) => new_rules.iter().filter(shares_target).map(|new| new.min_sequence).min()?,
-                None => 0,
+                Some(_) => new_rules.iter().filter(shares_target).map(|new| limit(new)).min()?,
+                None => if_exempt?,
             };
-            (lowest < old.min_sequence).then(|| {
-                format!(
-                    "`min_sequence` of `{}` would fall from {} to {lowest}",
-                    old.pattern(),
-                    old.min_sequence
-                )
-            })
+            (lowest < limit(old))
+                .then(|| format!("{name} of `{}` would fall from {} to {lowest}", old.pattern(), limit(old)))
         };
         self.old.rules_for_repository(self.repository).into_iter().filter_map(describe_lowering).collect()
     }

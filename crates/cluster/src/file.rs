@@ -30,9 +30,10 @@ const MAX_NAMESPACE_BYTES: usize = 63;
 #[derive(Debug, Clone)]
 pub struct ClusterSettings {
     digest: Digest,
-    /// `None` if the file states no `mode`.
+    /// `None` if the file states no `mode`. A running webhook then warns, and no command installs the file.
     default_mode: Option<EnforcementMode>,
-    node_mode: EnforcementMode,
+    /// `None` if the file states no `node`.
+    node_mode: Option<EnforcementMode>,
     namespace_modes: BTreeMap<String, EnforcementMode>,
     exemptions: Arc<[Exemption]>,
     stale_period: SignedDuration,
@@ -56,7 +57,7 @@ pub enum EnforcementMode {
 }
 
 /// An exemption, which lets images run without a quorum.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exemption {
     pub(crate) pattern: RepositoryPattern,
     /// The reason for the exemption, which reports show.
@@ -105,8 +106,7 @@ struct RawClusterSettings {
     #[serde(deserialize_with = "fields::parse_positive")]
     version: u32,
     mode: Option<EnforcementMode>,
-    #[serde(default)]
-    node: EnforcementMode,
+    node: Option<EnforcementMode>,
     stale: Option<ClusterDuration>,
     #[serde(default)]
     namespace: Vec<Spanned<RawNamespaceMode>>,
@@ -277,7 +277,7 @@ impl ClusterSettings {
     /// # Errors
     /// When the file is invalid.
     pub fn parse_node_mode(file: &str) -> Result<EnforcementMode, PolicyError> {
-        RawClusterSettings::parse(file).map(|file| file.node)
+        RawClusterSettings::parse(file).map(|file| file.node.unwrap_or_default())
     }
 
     /// The SHA-256 of the file.
@@ -287,23 +287,57 @@ impl ClusterSettings {
 
     /// The mode of the webhook in `namespace`.
     pub fn namespace_mode(&self, namespace: &str) -> EnforcementMode {
-        self.find_stated_mode(Some(namespace)).unwrap_or_default()
+        self.find_mode(Some(namespace))
     }
 
-    /// The mode that the file states for a namespace. `None` as a name stands for the namespaces without a table.
-    pub(crate) fn find_stated_mode(&self, namespace: Option<&str>) -> Option<EnforcementMode> {
-        namespace.and_then(|name| self.namespace_modes.get(name)).copied().or(self.default_mode)
+    /// The mode of a namespace. `None` stands for the namespaces without a table.
+    pub(crate) fn find_mode(&self, namespace: Option<&str>) -> EnforcementMode {
+        namespace
+            .and_then(|name| self.namespace_modes.get(name))
+            .copied()
+            .or(self.default_mode)
+            .unwrap_or_default()
     }
 
-    /// The namespaces with the mode `enforce`. `None` stands for the namespaces without a table.
-    pub(crate) fn list_enforced_namespaces(&self) -> impl Iterator<Item = Option<&str>> {
-        let names = self.namespace_modes.keys().map(|name| Some(name.as_str())).chain([None]);
-        names.filter(|name| self.find_stated_mode(*name) == Some(EnforcementMode::Enforce))
+    /// The namespaces with a table, and `None` for all others.
+    pub(crate) fn list_namespaces(&self) -> impl Iterator<Item = Option<&str>> {
+        self.namespace_modes.keys().map(|name| Some(name.as_str())).chain([None])
+    }
+
+    pub fn states_mode(&self) -> bool {
+        self.default_mode.is_some()
+    }
+
+    pub fn states_mode_of_nodes(&self) -> bool {
+        self.node_mode.is_some()
+    }
+
+    /// Whether a webhook treats each image alike with both settings. A missing file or `mode` means `warn`.
+    pub fn have_same_effect(one: Option<&Self>, other: Option<&Self>) -> bool {
+        let [one, other] = [one, other].map(|settings| match settings {
+            Some(file) => (
+                file.find_mode(None),
+                file.namespace_modes.clone(),
+                file.exemptions.clone(),
+                file.stale_period,
+                file.mirrors.clone(),
+                file.projects.clone(),
+            ),
+            None => (
+                EnforcementMode::default(),
+                BTreeMap::new(),
+                Arc::default(),
+                DEFAULT_STALE_PERIOD,
+                Arc::default(),
+                Arc::default(),
+            ),
+        });
+        one == other
     }
 
     /// The mode of nodes, which is the same for all namespaces.
     pub fn mode_on_nodes(&self) -> EnforcementMode {
-        self.node_mode
+        self.node_mode.unwrap_or_default()
     }
 
     /// How long cached votes are used while a registry is down.
@@ -318,7 +352,7 @@ impl ClusterSettings {
 
     /// Whether the webhook enforces the policy in any namespace.
     pub fn enforces_any_namespace(&self) -> bool {
-        self.list_enforced_namespaces().next().is_some()
+        self.list_namespaces().any(|name| self.find_mode(name) == EnforcementMode::Enforce)
     }
 
     /// The exemptions, in the order of the file.

@@ -9,10 +9,10 @@ use serde::Deserialize;
 use toml::Spanned;
 
 /// For the host of each mirrored registry, the host and the path of its mirror. No mirror has a mirror itself.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RegistryMirrors(BTreeMap<String, MirrorLocation>);
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct MirrorLocation {
     host: String,
     /// Empty, or with a slash at its end.

@@ -21,7 +21,7 @@ const MAX_PATTERNS_PER_PROJECT: usize = 256;
 const MAX_NAME_BYTES: usize = 63;
 
 /// A project, whose policy only judges the repositories that the cluster assigns to it (invariant 53).
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub struct Project {
     name: String,
     repositories: Vec<RepositoryPattern>,
@@ -30,7 +30,7 @@ pub struct Project {
 }
 
 /// The projects of a cluster, sorted by name. No repository belongs to two of them.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct ProjectList {
     projects: Vec<Arc<Project>>,
     /// The position of the project that has a pattern, by the result of [`to_pattern_key`].

@@ -8,7 +8,7 @@ use crate::install::config_map_key;
 const MAX_KEY_BYTES: usize = 253;
 
 /// The trusted root for each trust of a project's policy that names none.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ProjectRoot {
     /// A root that needs no file.
     BuiltIn(TrustedRootSource),

@@ -11,8 +11,8 @@ use quorate_admission::policies::{FetchedRoots, check_local_roots};
 use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use quorate_clients::registry::Registry;
 use quorate_clients::sigstore::trust::TrustedRootLoader;
-use quorate_cluster::ByProject;
 use quorate_cluster::install::WEBHOOK_NAME;
+use quorate_cluster::{ByProject, ClusterSettings};
 use quorate_report::style::format_count;
 use quorate_report::webhook::{UpgradeCheckReport, UpgradeFindings};
 use quorate_system::files;
@@ -30,14 +30,19 @@ use crate::ops::audit::upgrade::{
     ComparedSettings, SettingsJudge, compare_answers, fetch_installed_webhook, list_needed_images,
 };
 
+pub(super) const REFUSE_LOSS_VARIABLE: &str = "QUORATE_REFUSE_LOSS";
+const WAYS_THROUGH: &str = "set QUORATE_REFUSE_LOSS=false. With Helm, add `--set upgradeCheck=warn`, or skip the check \
+    with `--set upgradeCheck=skip` or `--no-hooks`";
+
 /// Check new settings before the webhook gets them
 ///
 /// Loads the files as `webhook serve` does, checks the certificate, and compares the settings with those of the running webhook.
 /// It fails if the mode `enforce` would begin to refuse an image in use, unless its policy adds a withdrawal or a revocation. It
-/// also fails if a withdrawal, a revocation or a `min_sequence` would end, or if a namespace would leave `enforce` without a stated mode.
+/// also fails if the cluster file states no `mode`, if a quorum would fall, or if a withdrawal, a revocation, a `min_sequence` or
+/// the mode `enforce` would end.
 ///
-/// It logs in like `kubectl`, and changes nothing. An outage only causes a warning, unless an exemption ends. The Helm chart runs
-/// this command before each upgrade.
+/// It logs in like `kubectl`, and changes nothing. If it cannot read the cluster, it exits with 3. An outage of a registry or of
+/// Sigstore only causes a warning, unless an exemption ends. The Helm chart runs this command before each upgrade.
 #[derive(Args)]
 #[command(after_help = "\
 Example:
@@ -63,8 +68,8 @@ pub(super) struct WebhookCheckArgs {
     /// Check only the Pods of namespaces with these labels, as in `kubectl --selector` [default: all that the running webhook does not leave out]
     #[arg(long, value_name = "SELECTOR", env = "QUORATE_NAMESPACE_SELECTOR")]
     namespace_selector: Option<String>,
-    /// Fail if an approval or a protection would be lost. That is the default: set the variable to `false` to get only warnings
-    #[arg(long, value_parser = BoolishValueParser::new(), default_value = "true", env = "QUORATE_REFUSE_LOSS")]
+    /// Fail if an approval or a protection would be lost, or if that is not known. That is the default: set the variable to `false` to get only warnings
+    #[arg(long, value_parser = BoolishValueParser::new(), default_value = "true", env = REFUSE_LOSS_VARIABLE)]
     refuse_loss: bool,
 }
 
@@ -73,6 +78,14 @@ struct RunningWebhook {
     client: KubernetesClient,
     settings: ComparedSettings,
     left_out_namespaces: Vec<String>,
+    /// The path of its certificate in its Pods, which the chart's Job shares.
+    certificate: Option<PathBuf>,
+}
+
+/// The findings about the images in use, and the failure of a list.
+struct ComparedImages {
+    findings: Option<UpgradeFindings>,
+    failure: Option<Error>,
 }
 
 impl WebhookCheckArgs {
@@ -85,14 +98,21 @@ impl WebhookCheckArgs {
             ComparedSettings(self.rules.read_webhook_policies(cluster_file.as_ref(), &registry, session)?);
         print_project_warnings(&new.0, session);
         check_local_roots(&new.0, cluster_file.as_ref(), self.rules.trust.trusted_root.as_deref())?;
+        check_mode_is_stated(new.0.others().cluster.as_ref(), self.refuse_loss, session)?;
 
         let running = self.find_running_webhook(session).await;
-        self.check_certificate(running.is_ok(), session)?;
+        self.check_certificate(running.as_ref().ok().and_then(Option::as_ref), session)?;
         let running = match running {
-            Ok(running) => running,
-            Err(error) => {
-                warn_of_unchecked_images(&error, session);
-                return Ok(CommandOutput::success(UpgradeCheckReport(None)));
+            Ok(Some(running)) => running,
+            Ok(None) => {
+                let note =
+                    format!("the namespace `{}` has no webhook yet, so nothing is compared", self.namespace);
+                return Ok(CommandOutput::success(UpgradeCheckReport(None)).with_notes([note]));
+            }
+            Err(failure) => {
+                let failure = Error::undecided("the new settings are not compared with the installed ones")
+                    .wrap(failure);
+                return Ok(CommandOutput::new(UpgradeCheckReport(None), self.to_undecided(failure, session)));
             }
         };
 
@@ -100,30 +120,48 @@ impl WebhookCheckArgs {
         for sentence in &ended {
             session.warn(&to_printable_line(sentence));
         }
-        let findings = Box::pin(self.compare_running_images(&running, &new, &registry, session)).await?;
+        let ComparedImages { findings, failure } =
+            Box::pin(self.compare_running_images(&running, &new, &registry, session)).await?;
 
         let of_protections = (!ended.is_empty()).then(|| UpgradeHarm::for_ended_protections(ended.len()));
         let of_images =
             findings.iter().flat_map(|findings| review_findings(findings, &running.settings, &new, session));
-        let error = self.to_refusal(of_protections.into_iter().chain(of_images).collect(), session);
+        let error = match (
+            self.to_refusal(of_protections.into_iter().chain(of_images).collect(), session),
+            failure,
+        ) {
+            (None, Some(failure)) if !new.only_adds_withdrawals_to(&running.settings) => {
+                self.to_undecided(failure, session)
+            }
+            (refusal, failure) => {
+                failure.inspect(|failure| session.warn(&failure.to_string_with_causes()));
+                refusal
+            }
+        };
         Ok(CommandOutput::new(UpgradeCheckReport(findings), error))
     }
 
-    async fn find_running_webhook(&self, session: &CommandSession) -> Result<RunningWebhook, Error> {
+    /// `None` before the first installation.
+    async fn find_running_webhook(&self, session: &CommandSession) -> Result<Option<RunningWebhook>, Error> {
         let client = KubernetesClient::new(KubernetesLogin::from_environment().await?)?;
-        let installed = fetch_installed_webhook(&client, &self.namespace).await?;
-        let settings = ComparedSettings::from_installed(&installed, &session.plain_http_hosts())?;
-        Ok(RunningWebhook { client, settings, left_out_namespaces: installed.list_left_out_namespaces() })
+        let Some(installed) = fetch_installed_webhook(&client, &self.namespace).await? else {
+            return Ok(None);
+        };
+        Ok(Some(RunningWebhook {
+            client,
+            settings: ComparedSettings::from_installed(&installed, &session.plain_http_hosts())?,
+            left_out_namespaces: installed.list_left_out_namespaces(),
+            certificate: installed.list_option_values("--certificate").first().map(PathBuf::from),
+        }))
     }
 
-    /// `None` if the Pods cannot be listed.
     async fn compare_running_images(
         &self,
-        RunningWebhook { client, settings, left_out_namespaces }: &RunningWebhook,
+        RunningWebhook { client, settings, left_out_namespaces, .. }: &RunningWebhook,
         new: &ComparedSettings,
         registry: &Registry,
         session: &CommandSession,
-    ) -> Result<Option<UpgradeFindings>, Error> {
+    ) -> Result<ComparedImages, Error> {
         let time_limit = session.timeout_or(UPGRADE_CHECK_SECONDS);
         let loader = TrustedRootLoader::with_client(
             registry.with_deadline(time_limit).http(),
@@ -140,25 +178,31 @@ impl WebhookCheckArgs {
             match Box::pin(list_needed_images(client, settings, &self.namespace, selector, left_out)).await {
                 Ok(listed) => listed,
                 Err(error) => {
-                    warn_of_unchecked_images(&error, session);
-                    return Ok(None);
+                    let failure = Error::undecided("the running images are not checked")
+                        .caused_by(error)
+                        .hint("try again with a login that can list the Pods of all namespaces");
+                    return Ok(ComparedImages { findings: None, failure: Some(failure) });
                 }
             };
-        if let Some(failure) = failure {
-            session.warn(&format!("idle workloads are not checked: {}", failure.to_string_with_causes()));
-        }
+        let failure = failure.map(|error| Error::undecided("idle workloads are not checked").wrap(error));
 
         let installed = SettingsJudge { registry, settings, policies: &policies, time_limit };
         let upgraded = SettingsJudge { settings: new, policies: &new_policies, ..installed };
-        Ok(Some(Box::pin(compare_answers(&images, &installed, &upgraded, client, &self.namespace)).await))
+        let findings =
+            Box::pin(compare_answers(&images, &installed, &upgraded, client, &self.namespace)).await;
+        Ok(ComparedImages { findings: Some(findings), failure })
     }
 
-    fn check_certificate(&self, is_installed: bool, session: &CommandSession) -> Result<(), Error> {
+    fn check_certificate(
+        &self,
+        running: Option<&RunningWebhook>,
+        session: &CommandSession,
+    ) -> Result<(), Error> {
         let (Some(certificate), Some(key)) = (&self.certificate, &self.certificate_key) else {
             return Ok(());
         };
         // Argo CD also runs the check before the first installation, which may create the Secret.
-        if !is_installed && files::is_absent(certificate) {
+        if running.is_none() && files::is_absent(certificate) {
             session
                 .warn(&format!("the certificate is not checked: `{}` does not exist", certificate.display()));
             return Ok(());
@@ -166,10 +210,22 @@ impl WebhookCheckArgs {
 
         let files = ServerCertificateFiles { certificate, key };
         let server_name = format!("{WEBHOOK_NAME}.{}.svc", self.namespace);
-        if let Some(warning) = check_server_certificate(files, self.authority.as_deref(), &server_name)? {
+        let is_in_use = running.is_some_and(|running| running.certificate.as_ref() == Some(certificate));
+        if let Some(warning) =
+            check_server_certificate(files, self.authority.as_deref(), &server_name, is_in_use)?
+        {
             session.warn(&warning);
         }
         Ok(())
+    }
+
+    /// The error for a failed read of the cluster, unless the user has asked for warnings.
+    fn to_undecided(&self, failure: Error, session: &CommandSession) -> Option<Error> {
+        if !self.refuse_loss {
+            session.warn(&failure.to_string_with_causes());
+            return None;
+        }
+        Some(failure.add_hint(format!("to go on without this comparison, {WAYS_THROUGH}")))
     }
 
     /// The error for the harms that stop the upgrade. The others get a warning.
@@ -188,10 +244,7 @@ impl WebhookCheckArgs {
         let error = remedies.into_iter().fold(Error::refusal(descriptions.join(", and ")), Error::add_hint);
 
         let release = format!("{WEBHOOK_NAME} --namespace {}", self.namespace);
-        let error = error.add_hint(
-            "if the change is intended, set QUORATE_REFUSE_LOSS=false. With Helm, add `--set upgradeCheck=warn`, or skip the \
-             check with `--set upgradeCheck=skip` or `--no-hooks`",
-        );
+        let error = error.add_hint(format!("if the change is intended, {WAYS_THROUGH}"));
         Some(error.add_hint(format!(
             "after a stopped rollback, Helm refuses upgrades until you run `helm rollback {release} --no-hooks REVISION` with \
              the revision that `helm history {release}` marks as `deployed`"
@@ -199,8 +252,29 @@ impl WebhookCheckArgs {
     }
 }
 
-fn warn_of_unchecked_images(error: &Error, session: &CommandSession) {
-    session.warn(&format!("the running images are not checked: {}", error.to_string_with_causes()));
+/// No default suits each cluster: `warn` admits each image, and `enforce` can stop Pods.
+pub(super) fn check_mode_is_stated(
+    cluster: Option<&ClusterSettings>,
+    is_required: bool,
+    session: &CommandSession,
+) -> Result<(), Error> {
+    const PROBLEM: &str = "no cluster file states a `mode`, so the webhook would admit unapproved images";
+
+    if cluster.is_some_and(ClusterSettings::states_mode) {
+        return Ok(());
+    }
+    if !is_required {
+        session.warn(PROBLEM);
+        return Ok(());
+    }
+
+    let place = match cluster {
+        Some(_) => "above the first table of the cluster file",
+        None => "below `version = 1` in a new `cluster.toml`, and add `--cluster cluster.toml`",
+    };
+    Err(Error::invalid_request(PROBLEM).hint(format!(
+        "write `mode = \"enforce\"` or `mode = \"warn\"` {place}. So far, a missing mode has meant `warn`"
+    )))
 }
 
 /// Returns the harms to running images, and warns of those that a new withdrawal or revocation excuses.

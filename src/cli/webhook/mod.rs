@@ -5,7 +5,7 @@ mod check;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use check::WebhookCheckArgs;
+use check::{REFUSE_LOSS_VARIABLE, WebhookCheckArgs, check_mode_is_stated};
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand, value_parser};
 use quorate_admission::certificate;
@@ -32,8 +32,10 @@ use super::policy_args::{PolicyFileArgs, check_votes_from};
 use super::policy_loader::PolicyNeed;
 use super::session::CommandSession;
 use super::signing::{parse_service_url, require_secure_url};
+use super::typed_command::is_switched_on;
 use super::value_parsers::MAX_TIMEOUT_SECONDS;
 use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
+use super::variables::is_variable_set;
 
 /// Check images when Kubernetes creates objects
 #[derive(Args)]
@@ -243,26 +245,31 @@ impl WebhookManifestsArgs {
             ));
         }
 
-        let WebhookInstallPlan { installation, warnings } = plan_webhook_install(WebhookInstallRequest {
-            image: &self.image,
-            policy: self.policy.as_deref().filter(|_| !has_projects),
-            cluster: cluster_file.as_ref(),
-            trusted_root: self.trusted_root.as_deref(),
-            tuf: self.select_tuf_repository(session)?,
-            votes_from: &flatten_lists(&self.votes_from),
-            authority_file: self.authority.as_deref(),
-            namespace: &self.namespace,
-            excluded_namespaces: flatten_lists(&self.leave_out),
-            port: self.port,
-            has_monitor: self.monitor,
-            monitored_repositories: &flatten_lists(&self.repository),
-            has_audit: self.audit,
-            refuses_only_pods: self.refuse_only_pods,
-            ca_file: session.options.ca_file.as_deref(),
-            plain_http_hosts: &session.plain_http_hosts(),
-            tls_hosts: &flatten_lists(&session.options.tls),
-            token_realms: &flatten_lists(&session.options.token_realm),
-        })?;
+        let WebhookInstallPlan { installation, warnings, cluster } =
+            plan_webhook_install(WebhookInstallRequest {
+                image: &self.image,
+                policy: self.policy.as_deref().filter(|_| !has_projects),
+                cluster: cluster_file.as_ref(),
+                trusted_root: self.trusted_root.as_deref(),
+                tuf: self.select_tuf_repository(session)?,
+                votes_from: &flatten_lists(&self.votes_from),
+                authority_file: self.authority.as_deref(),
+                namespace: &self.namespace,
+                excluded_namespaces: flatten_lists(&self.leave_out),
+                port: self.port,
+                has_monitor: self.monitor,
+                monitored_repositories: &flatten_lists(&self.repository),
+                has_audit: self.audit,
+                refuses_only_pods: self.refuse_only_pods,
+                ca_file: session.options.ca_file.as_deref(),
+                plain_http_hosts: &session.plain_http_hosts(),
+                tls_hosts: &flatten_lists(&session.options.tls),
+                token_realms: &flatten_lists(&session.options.token_realm),
+            })?;
+
+        // The guides run `webhook check` first, and its way through must not end here.
+        let refuses_loss = !is_variable_set(REFUSE_LOSS_VARIABLE) || is_switched_on(REFUSE_LOSS_VARIABLE);
+        check_mode_is_stated(cluster.as_ref(), refuses_loss, session)?;
 
         for warning in warnings {
             session.warn(&warning);

@@ -26,7 +26,7 @@ use quorate_cluster::{
     Workload, find_image_coverage,
 };
 use quorate_report::webhook::{AffectedImage, UpgradeFindings};
-use quorate_system::clock;
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
@@ -139,6 +139,22 @@ impl ComparedSettings {
             && adds_withdrawal_or_revocation(&before.policy, &new.policy)
     }
 
+    /// Whether these settings add a withdrawal or a revocation to the `installed` ones, and change nothing else. No image in
+    /// use could stop such an upgrade.
+    pub(crate) fn only_adds_withdrawals_to(&self, installed: &Self) -> bool {
+        let [cluster, installed_cluster] = [self, installed].map(|all| all.0.others().cluster.as_ref());
+        let pairs = || installed.0.values().zip(self.0.values());
+        let has_same_rules = |(before, new): (&PolicySettings, &PolicySettings)| {
+            before.policy.is_same_except_for_withdrawals(&new.policy)
+                && before.votes_from == new.votes_from
+                && before.trust_sources.iter().cloned().eq(new.trust_sources.iter().map(to_installed_root))
+        };
+
+        ClusterSettings::have_same_effect(cluster, installed_cluster)
+            && pairs().all(has_same_rules)
+            && pairs().any(|(before, new)| adds_withdrawal_or_revocation(&before.policy, &new.policy))
+    }
+
     pub(crate) fn enforces(&self, namespace: &str) -> bool {
         find_enforcement_mode(self.0.others().cluster.as_ref(), namespace) == EnforcementMode::Enforce
     }
@@ -150,11 +166,11 @@ impl ComparedSettings {
     }
 }
 
-/// Reads the objects of the webhook in `namespace`.
+/// Reads the objects of the webhook in `namespace`. `None` before the first installation.
 pub(crate) async fn fetch_installed_webhook(
     client: &KubernetesClient,
     namespace: &str,
-) -> Result<InstalledWebhook, Error> {
+) -> Result<Option<InstalledWebhook>, Error> {
     let fetch = async |group: &str, plural: &str| {
         let collection = ResourceCollection::new(group, Some(namespace), plural);
         let found = client.get(&collection, WEBHOOK_NAME).await;
@@ -163,11 +179,19 @@ pub(crate) async fn fetch_installed_webhook(
         })
     };
 
-    let deployment = fetch("apis/apps/v1", "deployments").await?.ok_or_else(|| {
-        Error::undecided(format!("the namespace `{namespace}` has no Deployment `{WEBHOOK_NAME}`"))
-    })?;
+    let Some(deployment) = fetch("apis/apps/v1", "deployments").await? else { return Ok(None) };
     let config_map = fetch("api/v1", "configmaps").await?.unwrap_or_default();
-    Ok(InstalledWebhook { deployment, config_map })
+    Ok(Some(InstalledWebhook { deployment, config_map }))
+}
+
+/// A trusted root as an installed webhook has it: with the content of its file.
+fn to_installed_root(root: &TrustedRootLocation) -> TrustedRootLocation {
+    let content = match root {
+        TrustedRootLocation::File(path) => files::read_file(path).ok(),
+        TrustedRootLocation::CommittedFile(_, content) => Some(content.clone()),
+        _ => None,
+    };
+    content.map_or_else(|| root.clone(), TrustedRootLocation::Json)
 }
 
 /// The trusted root that the options of the installed webhook name.

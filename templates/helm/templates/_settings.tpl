@@ -42,6 +42,10 @@
 {{- if and .Values.tufUrl .Values.trustedRoot -}}
   {{- fail "`tufUrl` and `trustedRoot` both name a trusted root. Remove one" -}}
 {{- end -}}
+{{- $cluster := fromToml .Values.cluster -}}
+{{- if not (or $cluster.mode $cluster.Error (has (toString .Values.upgradeCheck) (list "warn" "skip"))) -}}
+  {{- fail "no cluster file states a `mode`. Write `mode = \"enforce\"` or `mode = \"warn\"` above its first table, and add `--set-file cluster=cluster.toml`. So far, a missing mode has meant `warn`" -}}
+{{- end -}}
 {{- end -}}
 
 {{/* Stops with a message if the values do not fit the projects of the cluster file. */}}

@@ -17,9 +17,6 @@ spec:
     metadata:
       {{- /* Changed files replace the Pods, so they apply when `helm upgrade --wait` returns. */}}
       {{- $annotations := dict "quorate.dev/files" (include "quorate.files" . | sha256sum | print "sha256:") }}
-      {{- with .Values.caFile }}
-      {{- $_ := set $annotations "quorate.dev/ca-file" (print "sha256:" (sha256sum .)) }}
-      {{- end }}
       {{- include "quorate.podMetadata" (list $ "quorate" $annotations) | nindent 6 }}
     spec:
       serviceAccountName: quorate

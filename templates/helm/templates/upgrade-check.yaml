@@ -153,7 +153,8 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   {{- /* `kubectl apply` ignores hooks and cannot change a Job. So in the output of `helm template`, the name follows the spec. */}}
-  name: quorate-upgrade-check{{ if not .Release.IsUpgrade }}-{{ sha256sum $job | trunc 8 }}{{ end }}
+  {{- /* Otherwise, it has the revision, so that an automatic rollback does not replace the log of a refusal. */}}
+  name: quorate-upgrade-check-{{ if .Release.IsUpgrade }}{{ .Release.Revision }}{{ else }}{{ sha256sum $job | trunc 8 }}{{ end }}
   namespace: {{ quote $namespace }}
   labels:
     app.kubernetes.io/name: quorate-upgrade-check

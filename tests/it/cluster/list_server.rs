@@ -59,6 +59,9 @@ impl ListServer {
                 return request
                     .respond(CannedResponse::status(200).body("application/json", object.to_string()));
             }
+            if request.path.ends_with("/deployments/quorate") {
+                return request.respond(CannedResponse::status(404));
+            }
 
             let list =
                 json!({ "metadata": { "resourceVersion": "1" }, "items": state.objects.get(resource) });

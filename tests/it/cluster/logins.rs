@@ -31,7 +31,7 @@ impl LoginEnv {
 
         let env = TestEnv::start();
         env.edit_policy(&env.host(), &registry.host());
-        env.write("cluster.toml", "version = 1\n");
+        env.write("cluster.toml", "version = 1\nmode = 'warn'\n");
         env.quorate(&["webhook", "certificate", "hook"]).exits(0);
         Self { env, registry, has_login }
     }
@@ -42,7 +42,8 @@ impl LoginEnv {
 
     fn run(&self, words: &str, source: &str) -> ProgramOutput {
         let arguments: Vec<_> = words.split_whitespace().chain(["--creds-env", source]).collect();
-        self.env.quorate_with(&arguments, &[("LOGIN", "bot:secret")])
+        // There is no cluster, so `webhook check` only checks the files.
+        self.env.quorate_with(&arguments, &[("LOGIN", "bot:secret"), ("QUORATE_REFUSE_LOSS", "false")])
     }
 
     /// Whether the registry has got a login since the last call.
@@ -85,7 +86,7 @@ fn the_webhook_and_its_check_refuse_such_a_login_with_several_registries() {
         (policy, String::new(), format!("--votes-from={}", env.repository())),
     ] {
         env.write_policy(policy);
-        env.write("cluster.toml", format!("version = 1\n{mirror}"));
+        env.write("cluster.toml", format!("version = 1\nmode = 'warn'\n{mirror}"));
         for command in [check, serve] {
             logins.run(&format!("{command} {options}"), "LOGIN").exits(2).fails_with("write `HOST=`");
         }

@@ -53,7 +53,9 @@ impl MirroredRelease {
     }
 
     fn dissent_at_origin(&self) {
-        self.env.attest(&self.release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+        self.env
+            .attest(&self.release, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH])
+            .exits(0);
     }
 
     fn audit(&self, more: &[&str]) -> ProgramOutput {

@@ -200,7 +200,14 @@ fn a_node_remembers_a_dissent() {
     let good = node.env.approved_candidate("git-1", "1");
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&node.env.host(), &referrers, None).unwrap().body;
-    node.env.attest(&good, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"]).exits(0);
+    node.env
+        .attest(
+            &good,
+            "basement",
+            AMD64.1,
+            &["--record-dissent", "--nar-hash", OTHER_NAR_HASH, "--sequence", "1"],
+        )
+        .exits(0);
     node.assert_pull(&good.reference, &good.digest, false, "a builder dissents: basement");
     node.env.bed.registry.add_fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
     node.assert_pull(&good.reference, &good.digest, false, "a builder dissents: basement");
@@ -253,7 +260,13 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     // A dissent counts, even if the votes of the other platform cannot be read.
     node.write("cluster.toml", ENFORCE);
     env.bed.registry.clear_faults();
-    env.attest(&good, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"]).exits(0);
+    env.attest(
+        &good,
+        "basement",
+        AMD64.1,
+        &["--record-dissent", "--nar-hash", OTHER_NAR_HASH, "--sequence", "1"],
+    )
+    .exits(0);
     env.bed.registry.add_fault(Fault::status(503).path(&good.images[1].manifest_digest));
     let last_complete_read = node.last_fetch_time();
     pull(false, "a builder dissents: basement");
@@ -319,7 +332,7 @@ fn the_check_names_the_pause_image_before_the_node_enforces() {
 }
 
 #[test]
-fn the_check_needs_a_folder_for_verifiers_and_a_valid_trusted_root() {
+fn the_check_needs_a_mode_a_folder_for_verifiers_and_a_valid_trusted_root() {
     let node = Node::new();
     let check = |bin_dir: &str| {
         write_containerd_config(&node.env, "registry.config_path = 'certs.d'", bin_dir);
@@ -328,6 +341,10 @@ fn the_check_needs_a_folder_for_verifiers_and_a_valid_trusted_root() {
         ProgramOutput::from_command(command.env_remove("QUORATE_TRUSTED_ROOT"))
     };
 
+    check("verifiers").exits(2).notes("no cluster file states `node`").notes("etc/cluster.toml");
+    node.write("cluster.toml", "version = 1\nmode = \"enforce\"\n");
+    check("verifiers").exits(2).notes("above the first table");
+    node.write("cluster.toml", "version = 1\nnode = \"warn\"\n");
     check("verifiers").exits(0);
     assert_eq!(check("").exits(1).json()["problems"][0]["code"], "verifiers-off");
     node.write("trusted_root.json", "<html>");
@@ -337,6 +354,7 @@ fn the_check_needs_a_folder_for_verifiers_and_a_valid_trusted_root() {
 #[test]
 fn the_check_finds_a_registry_that_only_a_mirror_can_reach() {
     let Node { env, .. } = &Node::new();
+    env.write("etc/cluster.toml", "version = 1\nnode = 'warn'\n");
     write_containerd_config(env, "registry.config_path = 'certs.d'", "verifiers");
     let check = || env.quorate(&["node", "check", "dump.toml", "--settings", "etc", "--output", "json"]);
     env.bed.registry.clear_requests();

@@ -9,6 +9,7 @@ fn a_local_trusted_root_is_loaded_as_in_verify() {
     let release = env.approved_candidate("git-1", "1");
     env.write("pinned.toml", env.policy_text(2) + "[trust.default]\ntrusted_root = 'pinned.json'\n");
     let image = format!("--image={}@{}", env.repository(), release.digest);
+    env.write("cluster.toml", "version = 1\nmode = 'warn'\n");
 
     let root = env.bed.trusted_root();
     let mut without_log = root.clone();
@@ -23,7 +24,7 @@ fn a_local_trusted_root_is_loaded_as_in_verify() {
         env.quorate(&["verify", &release.reference, "--policy=pinned.toml"]).exits(code);
         env.quorate(&["policy", "check", "pinned.toml"]).exits(code);
         for option in ["--policy=pinned.toml", "--trusted-root=pinned.json"] {
-            env.quorate(&["webhook", "manifests", &image, option]).exits(code);
+            env.quorate(&["webhook", "manifests", &image, "--cluster=cluster.toml", option]).exits(code);
         }
     }
     env.quorate(&["policy", "check", "pinned.toml"]).shows(snapbox::str![[r#"

@@ -5,9 +5,12 @@ use std::fs;
 use quorate_bed::{Fault, FaultAction};
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::{ProgramOutput, TestEnv};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::list_server::{ListServer, start_env, workload_with_image};
+
+const WARN: &str = "version = 1\nmode = \"warn\"\n";
+const ENFORCE: &str = "version = 1\nmode = \"enforce\"\n";
 
 /// Starts a cluster whose webhook has the policy of the environment, and the cluster file `settings`.
 fn start_installed(settings: &str) -> (TestEnv, ListServer) {
@@ -30,7 +33,7 @@ fn check_with_only_warnings(env: &TestEnv, options: &[&str]) -> ProgramOutput {
 
 fn enforce_namespaces(names: &[&str]) -> String {
     let tables = names.iter().map(|name| format!("[[namespace]]\nname = \"{name}\"\nmode = \"enforce\"\n"));
-    format!("version = 1\n{}", tables.collect::<Vec<_>>().concat())
+    format!("{WARN}{}", tables.collect::<Vec<_>>().concat())
 }
 
 #[test]
@@ -86,7 +89,7 @@ hint: after a stopped rollback, Helm refuses upgrades until you run `helm rollba
 
 #[test]
 fn a_rollback_that_ends_a_protection_is_stopped() {
-    let (env, server) = start_env("version = 1\nmode = \"enforce\"\n");
+    let (env, server) = start_env(ENFORCE);
     let release = env.approved_candidate("git-1", "1");
     env.write("earlier.toml", env.read_policy());
     env.add_rules("min_sequence = 7");
@@ -94,7 +97,7 @@ fn a_rollback_that_ends_a_protection_is_stopped() {
     env.add_builder_fields("basement", "revoked = \"compromised\"");
     server.install_webhook(&mut env.command(&[]));
 
-    let check = |policy: &str| check_new_settings(&env, "version = 1\nmode = \"enforce\"\n", &[policy]);
+    let check = |policy: &str| check_new_settings(&env, ENFORCE, &[policy]);
     check("--policy=earlier.toml").exits(1).shows(snapbox::str![[r#"
 --- stdout
 0 of 0 running images would lose the approval.
@@ -114,11 +117,6 @@ hint: after a stopped rollback, Helm refuses upgrades until you run `helm rollba
 
     check_with_only_warnings(&env, &["--policy=earlier.toml"]).exits(0).notes("would end 3 protections");
 
-    // A stated mode excuses nothing else.
-    check_new_settings(&env, "version = 1\nmode = \"warn\"\n", &["--policy=earlier.toml"])
-        .exits(1)
-        .notes("error: the new settings would end 3 protections");
-
     // No tenant can hide the loss by breaking the list of Pods.
     server.deny(Some("pods"));
     check("--policy=earlier.toml")
@@ -128,30 +126,138 @@ hint: after a stopped rollback, Helm refuses upgrades until you run `helm rollba
 }
 
 #[test]
-fn a_namespace_only_leaves_enforce_if_its_mode_is_stated() {
+fn no_stated_mode_excuses_leaving_enforce() {
     let (env, server) = start_installed(&enforce_namespaces(&["shop"]));
     let check = |settings: &str| check_new_settings(&env, settings, &[]);
-    let shop_warns = enforce_namespaces(&["shop"]).replace("enforce", "warn");
+    let shop_warns = "[[namespace]]\nname = \"shop\"\nmode = \"warn\"\n";
 
-    let without_file = env.quorate_with(&["webhook", "check"], &[("KUBECONFIG", "kubeconfig")]);
-    for forgotten in [without_file, check("version = 1"), check(&enforce_namespaces(&["shpo"]))] {
-        forgotten.exits(1).notes("the namespace `shop` would leave the mode `enforce`");
+    for weaker in [WARN, &enforce_namespaces(&["shpo"]), &format!("{ENFORCE}{shop_warns}")] {
+        check(weaker).exits(1).notes("the namespace `shop` would leave the mode `enforce`");
+        check_with_only_warnings(&env, &[]).exits(0);
     }
-    for stated in [&*shop_warns, "version = 1\nmode = \"audit\"", "version = 1\nmode = \"enforce\""] {
-        assert_eq!(check(stated).exits(0).stderr, "", "{stated}");
+    for stricter in [&enforce_namespaces(&["shop", "pay"]), ENFORCE] {
+        assert_eq!(check(stricter).exits(0).stderr, "", "{stricter}");
     }
 
     server.install_webhook(&mut env.command(&[]));
-    check(&shop_warns).exits(1).notes("each namespace without a table would leave the mode `enforce`");
-    check("version = 1\nmode = \"warn\"").exits(0);
+    check(WARN).exits(1).notes("each namespace without a table would leave the mode `enforce`");
+    check(&format!("{ENFORCE}{shop_warns}")).exits(1).notes("the namespace `shop` would leave");
+}
+
+#[test]
+fn a_lower_quorum_ends_a_protection() {
+    let (env, _server) = start_installed(WARN);
+    let check = |quorum| {
+        env.write("new.toml", env.policy_text(quorum));
+        check_new_settings(&env, WARN, &["--policy=new.toml"])
+    };
+    check(1).exits(1).notes("would fall from 2 to 1");
+    check(2).exits(0);
+    check(3).exits(0);
+}
+
+#[test]
+fn a_cluster_states_its_mode() {
+    let (env, server) = start_env("version = 1\n");
+    let image = format!("--image=ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    let only_warns = [("KUBECONFIG", "kubeconfig"), ("QUORATE_REFUSE_LOSS", "false")];
+
+    for command in [&["webhook", "check"][..], &["webhook", "manifests", &image]] {
+        env.quorate(command)
+            .exits(2)
+            .notes("no cluster file states a `mode`")
+            .notes("`--cluster cluster.toml`");
+        let with_file = [command, &["--cluster=cluster.toml"]].concat();
+        env.quorate(&with_file).exits(2).notes("above the first table");
+        env.quorate_with(&with_file, &only_warns).exits(0).notes("warning: no cluster file states");
+    }
+
+    // An installed file without a mode means `warn`, so stating that changes nothing but the withdrawal.
+    server.install_webhook(env.command(&[]).envs(only_warns));
+    assert_eq!(check_new_settings(&env, WARN, &[]).exits(0).stderr, "");
+    server.deny(Some("pods"));
+    env.withdraw(&env.approved_candidate("git-1", "1"));
+    check_new_settings(&env, WARN, &[]).exits(0);
+}
+
+#[test]
+fn a_changed_file_replaces_the_pods_of_the_manifests() {
+    let (env, _server) = start_env(WARN);
+    let image = format!("--image=ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    let read_annotation = || {
+        let objects = env.quorate(&["webhook", "manifests", &image, "--cluster=cluster.toml", "-o", "json"]);
+        let objects: Value = serde_json::from_str(&objects.exits(0).stdout).unwrap();
+        let deployment = objects["items"].as_array().unwrap().iter().find(|one| one["kind"] == "Deployment");
+        deployment.unwrap()["spec"]["template"]["metadata"]["annotations"]["quorate.dev/files"].clone()
+    };
+
+    let first = read_annotation();
+    assert!(first.is_string() && first == read_annotation());
+    env.add_rules("min_sequence = 7");
+    assert_ne!(read_annotation(), first);
+}
+
+#[test]
+fn a_failed_read_of_the_cluster_passes_nothing_but_a_withdrawal() {
+    let (env, server) = start_env(ENFORCE);
+    check_new_settings(&env, ENFORCE, &[]).exits(0).notes("has no webhook yet");
+    env.quorate(&["webhook", "check", "--cluster=cluster.toml"]).exits(3).notes("QUORATE_REFUSE_LOSS=false");
+
+    server.install_webhook(&mut env.command(&[]));
+    env.write("installed.toml", env.read_policy());
+    env.withdraw(&env.approved_candidate("git-1", "1"));
+    env.write("stricter.toml", env.read_policy().replace("quorum = 2", "quorum = 3"));
+    let longer_outage = format!("{ENFORCE}stale = \"3d\"\n");
+
+    for (resource, code_of_withdrawal) in [("quorate", 3), ("pods", 0), ("cronjobs", 0)] {
+        server.deny(Some(resource));
+        check_new_settings(&env, ENFORCE, &[]).exits(code_of_withdrawal);
+        check_new_settings(&env, &longer_outage, &[]).exits(3);
+        for policy in ["--policy=installed.toml", "--policy=stricter.toml"] {
+            check_new_settings(&env, ENFORCE, &[policy]).exits(3);
+            check_with_only_warnings(&env, &[policy]).exits(0).notes("warning: ");
+        }
+    }
+}
+
+#[test]
+fn installed_settings_of_a_later_version_are_no_first_installation() {
+    let (env, server) = start_env(ENFORCE);
+    let container = json!({ "name": "quorate", "args": ["--policy", "/etc/quorate/quorate.toml"] });
+    let deployment = json!({ "spec": { "template": { "spec": { "containers": [container] } } } });
+    server.add("deployments", "quorate", "quorate", deployment);
+    server.add(
+        "configmaps",
+        "quorate",
+        "quorate",
+        json!({ "data": { "quorate.toml": "version = 1\nlater = 1" } }),
+    );
+
+    check_new_settings(&env, ENFORCE, &[]).exits(3).notes("the installed settings are invalid");
+}
+
+#[test]
+fn a_certificate_in_use_does_not_stop_its_own_renewal() {
+    let (env, server) = start_env(ENFORCE);
+    env.quorate(&["webhook", "certificate", "faulty", "--namespace=other"]).exits(0);
+    let files =
+        ["--certificate=faulty/tls.crt", "--certificate-key=faulty/tls.key", "--authority=faulty/ca.crt"];
+    let check = || check_new_settings(&env, ENFORCE, &files);
+    check().exits(2).fails_with("could not verify the webhook");
+
+    let arguments = ["--policy", "/etc/quorate/quorate.toml", "--certificate", "faulty/tls.crt"];
+    let deployment = json!({ "spec": { "template": { "spec": { "containers": [{ "name": "quorate", "args": arguments }] } } } });
+    server.add("deployments", "quorate", "quorate", deployment);
+    server.add("configmaps", "quorate", "quorate", json!({ "data": { "quorate.toml": "version = 1" } }));
+    check().exits(0).notes("warning: the API server cannot verify the running webhook");
 }
 
 #[test]
 fn a_namespace_that_the_webhook_leaves_out_stops_no_upgrade() {
-    let (env, server) = start_env("version = 1\n");
+    let (env, server) = start_env(WARN);
     server.add("pods", "kube-flannel", "network", pod_with_image("ghcr.io/flannel-io/flannel:v0.27"));
     server.install_webhook(env.command(&[]).env("QUORATE_LEAVE_OUT", "cert-manager,kube-flannel"));
-    let check = || check_new_settings(&env, "version = 1\nmode = \"enforce\"\n", &[]);
+    let check = || check_new_settings(&env, ENFORCE, &[]);
     assert_eq!(check().exits(0).stderr, "");
 
     server.add("pods", "shop", "db", pod_with_image("postgres:16"));
@@ -160,7 +266,7 @@ fn a_namespace_that_the_webhook_leaves_out_stops_no_upgrade() {
 
 #[test]
 fn a_withdrawal_passes_while_the_registry_is_down() {
-    let settings = "version = 1\nmode = \"enforce\"\n";
+    let settings = ENFORCE;
     let (env, server) = start_installed(settings);
     let release = env.approved_candidate("git-1", "1");
     server.add("pods", "shop", "web", pod_with_image(&release.reference));
@@ -174,17 +280,17 @@ fn a_withdrawal_passes_while_the_registry_is_down() {
 
 #[test]
 fn each_name_of_a_file_leaves_the_installed_settings_readable() {
-    let (env, server) = start_env("version = 1\nmode = \"enforce\"\n");
+    let (env, server) = start_env(ENFORCE);
     fs::rename(env.path("garnix.key.pub"), env.path("müller.pub")).unwrap();
     env.edit_policy("garnix.key.pub", "müller.pub");
     env.edit_policy("github.key.pub", "./github.key.pub");
     server.install_webhook(&mut env.command(&[]));
-    check_new_settings(&env, "version = 1", &[]).exits(1).notes("would leave the mode `enforce`");
+    check_new_settings(&env, WARN, &[]).exits(1).notes("would leave the mode `enforce`");
 }
 
 #[test]
 fn an_outage_does_not_stop_the_switch_to_enforce() {
-    let (env, server) = start_installed("version = 1\n");
+    let (env, server) = start_installed(WARN);
     server.add("pods", "shop", "web", pod_with_image(&env.assemble_candidate("git-1", "1").reference));
     let check = || check_new_settings(&env, &enforce_namespaces(&["shop"]), &["-o", "json"]);
     assert_eq!(check().exits(1).json()["newlyEnforced"][0]["answer"], "refused");
@@ -194,11 +300,13 @@ fn an_outage_does_not_stop_the_switch_to_enforce() {
 }
 
 #[test]
-fn invalid_files_fail_and_a_missing_cluster_only_warns() {
+fn invalid_files_fail_also_if_the_check_only_warns() {
     let env = TestEnv::start();
-    let check = |more: &[&str]| env.quorate(&[&["webhook", "check"], more].concat());
+    let check = |more: &[&str]| {
+        env.quorate_with(&[&["webhook", "check"], more].concat(), &[("QUORATE_REFUSE_LOSS", "false")])
+    };
     assert!(
-        check(&["-o", "json"]).exits(0).notes("the running images are not checked").json()["images"]
+        check(&["-o", "json"]).exits(0).notes("are not compared with the installed").json()["images"]
             .is_null()
     );
 
@@ -212,13 +320,11 @@ fn invalid_files_fail_and_a_missing_cluster_only_warns() {
 
 #[test]
 fn the_api_server_must_be_able_to_verify_the_certificate() {
-    let env = TestEnv::start();
-    for folder in ["hook", "other"] {
-        env.quorate(&["webhook", "certificate", folder]).exits(0);
-    }
+    let (env, _server) = start_env(WARN);
+    env.quorate(&["webhook", "certificate", "other"]).exits(0);
     let check = |options: &str| {
-        let command = format!("webhook check --certificate hook/tls.crt --certificate-key {options}");
-        env.quorate(&command.split(' ').collect::<Vec<_>>())
+        let command = format!("--certificate hook/tls.crt --certificate-key {options}");
+        check_new_settings(&env, WARN, &command.split(' ').collect::<Vec<_>>())
     };
 
     let run = check("hook/tls.key --authority hook/ca.crt").exits(0);

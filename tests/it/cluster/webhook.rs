@@ -24,7 +24,8 @@ use crate::runtime::block_on;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
-const CLUSTER: &str = "version = 1\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n[[exempt]]\n\
+const WARN: &str = "version = 1\nmode = \"warn\"\n";
+const CLUSTER: &str = "version = 1\nmode = \"warn\"\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n[[exempt]]\n\
                        repository = \"docker.io/library/*\"\nreason = \"official\"\n";
 
 #[test]
@@ -253,7 +254,7 @@ fn the_webhook_remembers_a_dissent() {
     let whole = pod_with_image(&format!("{}@{}", good.reference, good.digest));
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&env.host(), &referrers, None).unwrap().body;
-    env.attest(&good, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(&good, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     let ask = |hook: &WebhookClient| {
         let mut output = Value::Null;
         block_on(async { output = hook.review("/validate", "shop", &whole).await });
@@ -282,7 +283,7 @@ fn a_new_replica_copies_a_dissent_if_its_certificate_is_by_the_same_authority() 
     env.attest_all(&good, &TWO_BUILDERS);
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&env.host(), &referrers, None).unwrap().body;
-    env.attest(&good, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
+    env.attest(&good, "basement", AMD64.1, &["--record-dissent", "--nar-hash", OTHER_NAR_HASH]).exits(0);
     let whole = pod_with_image(&format!("{}@{}", good.reference, good.digest));
     let allowed = |hook: &WebhookClient| {
         let mut output = Value::Null;
@@ -456,12 +457,21 @@ fn the_manifests_of_an_installation_are_reproducible() {
     let text = print(CLUSTER);
     assert_eq!(text, print(CLUSTER));
     assert!(text.contains("failurePolicy: Fail") && !text.contains("PRIVATE"), "{text}");
-    assert!(print("version = 1\n").contains("failurePolicy: Ignore"));
+    assert!(print(WARN).contains("failurePolicy: Ignore"));
     // `quorate audit` can read the output.
     env.write("install.yaml", &text);
     let audit = env.quorate(&["audit", "install.yaml", "-o", "json"]).exits(1).json();
     assert_eq!(audit["images"][0]["image"], image.as_str());
-    let watched = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.crt", "--monitor"];
+    let watched = [
+        "webhook",
+        "manifests",
+        "--image",
+        &image,
+        "--authority",
+        "hook/ca.crt",
+        "--cluster=cluster.toml",
+        "--monitor",
+    ];
     let watched = env.quorate(&watched).exits(0).stdout;
     for part in ["kind: CronJob", "kind: PersistentVolumeClaim", "- /var/lib/quorate-monitor/state.json"] {
         assert!(watched.contains(part) && !text.contains(part), "{part}: {watched}");
@@ -474,7 +484,8 @@ fn the_manifests_of_an_installation_are_reproducible() {
     // The policy may name the trusted root of the option, but no other file of that name.
     env.write_policy(env.policy_text(2) + "\n[trust.own]\ntrusted_root = \"trusted_root.json\"\n");
     fs::copy(env.path("root.json"), env.path("trusted_root.json")).unwrap();
-    let same = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.crt"];
+    let same =
+        ["webhook", "manifests", "--image", &image, "--cluster=cluster.toml", "--authority", "hook/ca.crt"];
     let both = env.quorate(&same).exits(0).stdout;
     assert!(both.contains("- /etc/quorate/trusted_root.json"), "{both}");
     env.write("trusted_root.json", fs::read_to_string(env.path("root.json")).unwrap() + "\n");
@@ -487,8 +498,10 @@ fn printed_manifests(env: &TestEnv, more: &[&str]) -> Vec<Value> {
         env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     }
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    env.write("warn.toml", WARN);
     let usual = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.crt", "-o", "json"];
-    let list = env.quorate(&[&usual[..], more].concat()).exits(0).stdout;
+    let list =
+        env.quorate_with(&[&usual[..], more].concat(), &[("QUORATE_CLUSTER", "warn.toml")]).exits(0).stdout;
     serde_json::from_str::<Value>(&list).unwrap()["items"].as_array().unwrap().clone()
 }
 
@@ -636,7 +649,10 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
 
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let manifests = |more: &[&str], environment: &[(&str, &str)]| {
-        env.quorate_with(&[&["webhook", "manifests", "--image", &image], more].concat(), environment)
+        env.quorate_with(
+            &[&["webhook", "manifests", "--image", &image, "--cluster=warn.toml"], more].concat(),
+            environment,
+        )
     };
     manifests(&["--ca-file", "missing.crt"], &[]).exits(2).fails_with("missing.crt");
     manifests(&["--ca-file", "company/ca.key"], &[]).exits(2);
@@ -658,11 +674,12 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
 fn the_sources_of_votes_and_trust_reach_the_webhook_and_both_jobs() {
     let env = TestEnv::start();
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    env.write("cluster.toml", WARN);
     env.write("tuf.json", Tuf::start(&env.bed.trusted_root()).first_root());
     let options =
         "--votes-from ghcr.io/acme/votes --tuf-root tuf.json --monitor --audit --output json --tuf-url";
     let print = |url: &str, more: &[&str]| {
-        let mut command = env.command(&["webhook", "manifests", "--image", &image]);
+        let mut command = env.command(&["webhook", "manifests", "--image", &image, "--cluster=cluster.toml"]);
         ProgramOutput::from_command(
             command.args(options.split(' ')).arg(url).args(more).env_remove("QUORATE_TRUSTED_ROOT"),
         )
@@ -685,22 +702,32 @@ fn manifests_warn_if_nodes_would_refuse_the_image_of_the_webhook() {
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     let print = |cluster: &str| {
-        env.write("cluster.toml", format!("version = 1\n{cluster}"));
+        env.write("cluster.toml", format!("version = 1\nmode = \"enforce\"\n{cluster}"));
         let options = ["--image", &image, "--cluster=cluster.toml", "--authority=hook/ca.crt"];
         env.quorate(&[&["webhook", "manifests"], &options[..]].concat()).exits(0)
     };
     let exemption = "repository = \"ghcr.io/acme/quorate\"";
     print("node = \"enforce\"").notes("nodes refuse the image of the webhook").notes(exemption);
     assert_eq!(print(&format!("node = \"enforce\"\n[[exempt]]\n{exemption}\nreason = \"own\"")).stderr, "");
-    assert_eq!(print("mode = \"enforce\"").stderr, "");
+    assert_eq!(print("").stderr, "");
 }
 
 #[test]
 fn manifests_warn_without_an_authority() {
     let env = TestEnv::start();
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    env.write("cluster.toml", WARN);
     assert_eq!(
-        env.quorate(&["webhook", "manifests", "--image", &image, "--namespace=gate"]).exits(0).stderr,
+        env.quorate(&[
+            "webhook",
+            "manifests",
+            "--image",
+            &image,
+            "--cluster=cluster.toml",
+            "--namespace=gate"
+        ])
+        .exits(0)
+        .stderr,
         "warning: the API server cannot verify the webhook, unless cert-manager has a Certificate `quorate-webhook` in \
          the namespace `gate`. Without cert-manager, add `--authority webhook/ca.crt`\n"
     );

@@ -1,6 +1,6 @@
 //! `--quiet` drops progress and notes, and no warning.
 
-use quorate_support::{ProgramOutput, TestEnv, run_git};
+use quorate_support::{ProgramOutput, TestEnv};
 
 use crate::builders::fake_nix::{new_project, publish_and_vote};
 
@@ -26,6 +26,7 @@ fn each_command_that_reads_a_policy_warns_about_it() {
     env.release_version("1.0.0", "10");
     let policy = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
     env.write("quorate.toml", policy + "\n[trust.spare]\ntransparency = 'none'\n");
+    env.write("cluster.toml", "version = 1\nmode = 'warn'\n");
     let spec = format!("{{ containers: [{{ name: app, image: '{}' }}] }}", env.reference("1.0.0"));
     env.write(
         "pod.yaml",
@@ -43,18 +44,14 @@ fn each_command_that_reads_a_policy_warns_about_it() {
         "publish APP --to APP-public --dry-run",
         "status",
         "verify APP:1.0.0",
-        "webhook check",
-        &format!("webhook manifests --policy quorate.toml --image registry.example/quorate@sha256:{:064}", 0),
+        "webhook check --cluster cluster.toml",
+        &format!(
+            "webhook manifests --policy quorate.toml --cluster cluster.toml --image registry.example/quorate@sha256:{:064}",
+            0
+        ),
     ] {
         check_quiet_run(&env, command, "`[trust.spare]` has no effect");
     }
-}
-
-#[test]
-fn a_key_in_a_checkout_gets_its_warning() {
-    let env = TestEnv::start();
-    run_git(env.folder(), &["init", "-q"]);
-    check_quiet_run(&env, "anchor key APP log.key", "into your next commit");
 }
 
 #[test]

@@ -64,13 +64,16 @@ fn every_command_prints_a_valid_document() {
         "pod.yaml",
         format!("kind: Pod\nspec: {{containers: [{{image: '{image}'}}, {{image: nginx}}]}}"),
     );
-    env.write("cluster.toml", "version = 1\n[[exempt]]\nrepository = \"docker.io/*\"\nreason = \"all\"");
+    env.write(
+        "cluster.toml",
+        "version = 1\nmode = 'warn'\n[[exempt]]\nrepository = \"docker.io/*\"\nreason = \"all\"",
+    );
     assert_eq!(of(&["audit", "pod.yaml"], 1, "audit.v1.json")["answer"], "uncovered");
     assert_eq!(of(&["audit", "pod.yaml", "--cluster", "cluster.toml"], 0, "audit.v1.json")["answer"], "met");
     assert!(of(&["audit", "absent.yaml"], 2, "audit.v1.json")["answer"].is_null());
     of(&["audit", "pod.yaml", "--exempt"], 0, "exempt.v1.json");
     of(&["webhook", "certificate", "hook"], 0, "webhook-certificate.v1.json");
-    of(&["webhook", "check"], 0, "webhook-check.v1.json");
+    of(&["webhook", "check", "--cluster", "cluster.toml"], 3, "webhook-check.v1.json");
     let whole = format!("{image}@{}", release.digest);
     assert_eq!(of(&["node", "verify", &whole, "--keep", "node"], 0, "node.v1.json")["answer"], "met");
     assert_eq!(of(&["node", "verify", image, "--keep", "node"], 0, "node.v1.json")["answer"], "undecided");

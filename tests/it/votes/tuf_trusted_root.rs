@@ -608,7 +608,8 @@ fn a_file_that_is_no_tuf_root_is_refused_without_a_request() {
     const REFUSAL: &str = "must name a `root.json` of that repository";
     let tuf_env = TufEnv::new();
     let image = format!("--image=ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
-    let manifests = ["webhook", "manifests", &image];
+    tuf_env.env.write("cluster.toml", "version = 1\nmode = 'warn'\n");
+    let manifests = ["webhook", "manifests", &image, "--cluster=cluster.toml"];
     let verify = ["verify", &tuf_env.release.reference];
 
     for command in [&manifests[..], &verify] {

@@ -149,7 +149,7 @@ pub(crate) fn use_helper_in_pods(cluster: &Cluster) {
          --set 'credentialHelper.registries={{registry.test}}' \
          --set credentialHelper.image=open.test/system/helper@$(cat helper.digest)"
     ));
-    let log = cluster.kubectl("logs job/quorate-upgrade-check --namespace=quorate");
+    let log = cluster.read_last_upgrade_check();
     assert!(log.contains("0 of 1 running image ") && !log.contains("not be compared"), "{log}");
 
     // An old replica has neither the login nor the helper, and answers until it has ended.

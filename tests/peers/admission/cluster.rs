@@ -17,8 +17,6 @@ use super::neighbours::fit_neighbours;
 use super::projects::move_to_projects;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
-const READ_UPGRADE_CHECK: &str =
-    "logs --namespace quorate --selector app.kubernetes.io/name=quorate-upgrade-check --tail=-1";
 const DISSENT: &str = "a builder dissents: basement";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -230,7 +228,8 @@ fn manage_with_helm(cluster: &Cluster) {
 /// Each wrong upgrade fails, and changes no object. The Deployment `web` must run an approved release.
 fn assert_wrong_upgrades_change_nothing(cluster: &Cluster, install: &str) {
     cluster.run_script(
-        "sed s/^quorum/qorum/ quorate.toml >typo.toml; quorate webhook certificate other; quorate key generate wrong.key",
+        "sed s/^quorum/qorum/ quorate.toml >typo.toml; quorate webhook certificate other; quorate key generate wrong.key; \
+         sed s/enforce/warn/ cluster.toml >warn.toml",
     );
     let read_versions = || {
         cluster.kubectl(
@@ -240,10 +239,13 @@ fn assert_wrong_upgrades_change_nothing(cluster: &Cluster, install: &str) {
     };
     let versions = read_versions();
 
+    let without_mode = install.replace("--set-file cluster=cluster.toml", "");
+    ProgramOutput::from_command(&mut cluster.script(&without_mode)).exits(1).notes("states a `mode`");
+
     for (upgrade, finding) in [
         (install.replace("--set-file authority=webhook/ca.crt", ""), "it gets no authority"),
         (install.replace("webhook/ca.crt", "other/ca.crt"), "from another authority"),
-        (install.replace("--set-file cluster=cluster.toml", ""), "would leave the mode `enforce`"),
+        (install.replace("cluster=cluster.toml", "cluster=warn.toml"), "would leave the mode `enforce`"),
         (install.replace("policy=quorate.toml", "policy=typo.toml"), "qorum"),
         (format!(r"{install} --set-file 'files.garnix\.key\.pub=wrong.key.pub'"), MISSING_VOTE),
         // The previous revision has the typing error.
@@ -253,7 +255,7 @@ fn assert_wrong_upgrades_change_nothing(cluster: &Cluster, install: &str) {
             .exits(1)
             .notes("quorate-upgrade-check")
             .notes(finding);
-        let log = cluster.kubectl(READ_UPGRADE_CHECK);
+        let log = cluster.read_last_upgrade_check();
         assert!(log.contains(finding), "{log}");
         assert_eq!(read_versions(), versions, "{finding}");
     }
@@ -276,7 +278,7 @@ fn assert_withdrawal_is_not_blocked(cluster: &Cluster, install: &str, release: &
         release.reference
     ));
     cluster.run_script(&install.replace("policy=quorate.toml", "policy=withdrawn.toml"));
-    let log = cluster.kubectl(READ_UPGRADE_CHECK);
+    let log = cluster.read_last_upgrade_check();
     assert!(log.contains(&format!("{} in shop", release.digest)) && log.contains("CVE-2026-1234"), "{log}");
     cluster.wait_for_answer(&release.reference, "refused");
 
@@ -287,7 +289,7 @@ fn assert_withdrawal_is_not_blocked(cluster: &Cluster, install: &str, release: &
 
     clear_stopped_rollback(cluster, install);
     cluster.run_script(&format!("{install} --set upgradeCheck=warn"));
-    let log = cluster.kubectl(READ_UPGRADE_CHECK);
+    let log = cluster.read_last_upgrade_check();
     assert!(log.contains("would end (CVE-2026-1234)"), "{log}");
     cluster.wait_for_answer(&release.reference, "met");
 }

@@ -142,6 +142,15 @@ impl Cluster {
         serde_json::from_slice::<Value>(&listed).unwrap()["items"].as_array().unwrap().clone()
     }
 
+    /// The log of the newest Job of the chart's check.
+    pub(crate) fn read_last_upgrade_check(&self) -> String {
+        let jobs = self.kubectl(
+            "get jobs --namespace=quorate --selector=app.kubernetes.io/name=quorate-upgrade-check \
+             --sort-by=.metadata.creationTimestamp --output=name",
+        );
+        self.kubectl(&format!("logs {} --namespace=quorate", jobs.lines().last().unwrap()))
+    }
+
     fn describe(&self) -> String {
         let script =
             "kubectl get pods,events --all-namespaces; kubectl logs --namespace=quorate deployment/quorate";
@@ -171,7 +180,7 @@ impl Cluster {
 
     /// Attests another result for a release as the third builder.
     pub(crate) fn dissent(&self, release: &Release) {
-        let options = ["--ca-file", &self.authority, "--nar-hash", OTHER_NAR_HASH];
+        let options = ["--ca-file", &self.authority, "--record-dissent", "--nar-hash", OTHER_NAR_HASH];
         self.env
             .attest_as(&release.reference, "basement", architecture().1, &release.config_digest, &options)
             .exits(0);
@@ -179,7 +188,7 @@ impl Cluster {
 
     /// Runs the commands of "Warn about images" before the installation. They push the image, and create the Secrets.
     pub(crate) fn prepare_installation(&self) {
-        self.env.write("cluster.toml", "version = 1\n");
+        self.env.write("cluster.toml", "version = 1\nmode = \"warn\"\n");
         self.run_script(&format!("strip -o quorate '{}'; mkdir dist", quorate_program().display()));
         // A static build would take as long as all tests. So the image contains the program of the tests.
         self.env.write("dist/image", build_image(&self.env.path("quorate"), &[], "", &[]).docker_archive());

@@ -19,6 +19,7 @@ use super::cloud_login::log_in_to_ecr;
 use super::upgrade_check::check_upgrades;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/templates/helm");
+const WARN: &str = "version = 1\nmode = \"warn\"\n";
 const IMAGE: &str =
     "ghcr.io/acme/quorate@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 const PEERS: [Peer; 2] = [Peer::Helm, Peer::Kubectl];
@@ -93,9 +94,9 @@ impl<'a> Chart<'a> {
         let keys =
             ["github.key.pub", "garnix.key.pub", "keys/at_müller.pub"].map(|path| (path, self.read(path)));
         let required = if self.env.path("projects").exists() {
-            json!({ "image": IMAGE })
+            json!({ "image": IMAGE, "cluster": WARN })
         } else {
-            json!({ "image": IMAGE, "policy": self.read("quorate.toml"), "files": Value::from_iter(keys) })
+            json!({ "image": IMAGE, "cluster": WARN, "policy": self.read("quorate.toml"), "files": Value::from_iter(keys) })
         };
         self.env.write("required.json", required.to_string());
         self.env.write("more.json", more.to_string());
@@ -127,7 +128,15 @@ impl<'a> Chart<'a> {
         let objects = serde_json::Deserializer::from_str(&printed).into_iter::<Value>().map(Result::unwrap);
         let name =
             |object: &Value| format!("{}/{}", object["kind"], object["metadata"]["name"]).replace('"', "");
-        objects.map(|object| (name(&object), object)).collect()
+        let mut objects: Objects = objects.map(|object| (name(&object), object)).collect();
+
+        // The chart and the manifests compute this checksum in different ways.
+        if let Some(webhook) = objects.get_mut("Deployment/quorate") {
+            let checksum = &mut webhook["spec"]["template"]["metadata"]["annotations"]["quorate.dev/files"];
+            assert!(checksum.as_str().unwrap().starts_with("sha256:"), "{checksum}");
+            *checksum = "sha256:".into();
+        }
+        objects
     }
 }
 
@@ -147,10 +156,13 @@ fn compare_with_manifests(chart: &Chart<'_>) {
             assert_eq!(rendered[name], *object, "{name} with `{options}`");
         }
     };
-    compare("quorate", "", json!({}));
-    for cluster in
-        ["mode = \"enforce\"", "node = \"enforce\"", "[[namespace]]\nname = \"shop\"\nmode = \"enforce\""]
-    {
+    chart.env.write("cluster.toml", WARN);
+    compare("quorate", "--cluster cluster.toml", json!({}));
+    for cluster in [
+        "mode = \"enforce\"",
+        "mode = \"warn\"\nnode = \"enforce\"",
+        "mode = \"warn\"\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"",
+    ] {
         chart.env.write("cluster.toml", format!("version = 1\n{cluster}\n"));
         let values = json!({ "cluster": chart.read("cluster.toml"), "trustedRoot": chart.read("root.json") });
         compare("kube-system", "--cluster cluster.toml --trusted-root root.json", values);
@@ -170,15 +182,11 @@ fn compare_with_manifests(chart: &Chart<'_>) {
     compare("gate", options, values);
 }
 
-/// Removes the parts that only the chart has: the upgrade check, the monitor's first Job, and the checksum of the files.
+/// Removes the parts that only the chart has: the upgrade check, and the monitor's first Job.
 fn remove_additions_of_chart(objects: &mut Objects) {
     objects.retain(|name, _| {
         !name.starts_with("Job/quorate-monitor-first-") && !name.contains("/quorate-upgrade-check")
     });
-
-    let metadata = &mut objects.get_mut("Deployment/quorate").unwrap()["spec"]["template"]["metadata"];
-    metadata["annotations"].as_object_mut().unwrap().remove("quorate.dev/files").unwrap();
-    metadata.as_object_mut().unwrap().retain(|_, value| *value != json!({}));
 }
 
 fn render_projects(chart: &Chart<'_>) {
@@ -187,7 +195,7 @@ fn render_projects(chart: &Chart<'_>) {
             "[[project]]\nname = \"{name}\"\nrepositories = [\"r.test/{name}/*\"]\ntrusted_root = \"./root.json\"\n"
         )
     };
-    let cluster = format!("version = 1\n{}{}", table("shop"), table("search"));
+    let cluster = format!("{WARN}{}{}", table("shop"), table("search"));
     chart.env.write("cluster.toml", &cluster);
 
     let mut files = json!({ "root.json": chart.read("root.json") });
@@ -368,6 +376,11 @@ fn refuse_values(chart: &Chart<'_>) {
         (json!({ "files": { "ca.crt": "other" }, "caFile": authority }), "Rename the file"),
         (json!({ "authority": authority, "certManager": { "enabled": true } }), "Remove `authority`"),
         (json!({ "tufUrl": "https://tuf.example" }), "Set both"),
+        (json!({ "cluster": "" }), "no cluster file states a `mode`"),
+        (
+            json!({ "cluster": "version = 1\n[[namespace]]\nname = 'shop'\nmode = 'warn'" }),
+            "above its first table",
+        ),
         (json!({ "cluster": "mode = enforce" }), "cannot read the cluster file"),
         (json!({ "upgradeCheck": "never" }), "upgradeCheck"),
         (json!({ "credentialHelper": { "name": "ecr-login" } }), "a `name` and `registries`"),
@@ -431,6 +444,10 @@ fn render_earlier_values(chart: &Chart<'_>) {
             .to_string();
         let only_warns = job.contains(r#"{"name":"QUORATE_REFUSE_LOSS","value":"false"}"#);
         assert_eq!((job.contains("--refuse-loss"), only_warns), (is_strict, !is_strict), "{job}");
+    }
+
+    for way_through in ["warn", "skip"] {
+        chart.render("gate", &json!({ "cluster": "", "upgradeCheck": way_through }));
     }
 
     let objects = chart.render("gate", &json!({ "twins": true, "upgradeCheck": "skip" }));

@@ -35,7 +35,10 @@ fn survive_outage(cluster: &Cluster) {
     cluster.run_script("cluster-node up 1");
     cluster.prepare_installation();
     cluster.env.write("tuf-root.json", tuf.first_root());
-    cluster.env.write("cluster.toml", "version = 1\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n");
+    cluster.env.write(
+        "cluster.toml",
+        "version = 1\nmode = \"warn\"\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n",
+    );
     let apply_manifests = format!(
         "unset QUORATE_TRUSTED_ROOT
          quorate webhook manifests --image \"registry.test/acme/quorate@$(cat dist/digest)\" --cluster cluster.toml \

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use super::complete_cluster::{Cluster, MISSING_VOTE, REPLICAS, REPOSITORY, Release, pod_spec};
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
-const ENFORCE_IN_SHOP: &str = "version = 1\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n";
+const ENFORCE_IN_SHOP: &str =
+    "version = 1\nmode = \"warn\"\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n";
 
 pub(crate) fn fit_neighbours(cluster: &Cluster) {
     let [first, second, sidecar] = ["1", "2", "3"].map(|commit| cluster.release(commit, &TWO_BUILDERS));

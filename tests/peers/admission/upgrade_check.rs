@@ -76,13 +76,13 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     other.bed.registry.clear_faults();
 
     // The exemption of the idle CronJob ends. Only the mode `enforce` would refuse its next Pod.
-    let no_exemption =
-        "version = 1\nmode = \"warn\"\n[[namespace]]\nname = \"kube-public\"\nmode = \"enforce\"\n";
+    let only_shop = "version = 1\nmode = \"warn\"\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n";
+    let no_exemption = &format!("{only_shop}[[namespace]]\nname = \"kube-public\"\nmode = \"enforce\"\n");
     assert_eq!(count_findings(&check(&policy, no_exemption, "").exits(1)), [("lost", 1)]);
-    assert_eq!(count_findings(&check(&policy, "version = 1\nmode = \"warn\"", "").exits(0)), [("lost", 1)]);
+    assert_eq!(count_findings(&check(&policy, only_shop, "").exits(0)), [("lost", 1)]);
     check(&policy, no_exemption, "--namespace-selector kubernetes.io/metadata.name=default").exits(0);
 
-    let enforcing = CLUSTER_TOML.replace("shop", "default");
+    let enforcing = format!("{CLUSTER_TOML}[[namespace]]\nname = \"default\"\nmode = \"enforce\"\n");
     let switched = check(&policy, &enforcing, "").exits(1).notes("would refuse Pods in `default`");
     assert_eq!(count_findings(&switched), [("newlyEnforced", 1)]);
 
@@ -100,7 +100,7 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     check_upgrades_without_lists(cluster, &env);
 }
 
-/// A list that fails blocks no upgrade, and hides no loss that another list shows.
+/// A list that fails leaves the upgrade undecided, and hides no loss that another list shows.
 fn check_upgrades_without_lists(cluster: &ApiServer, env: &TestEnv) {
     let wait_for_denial = |resource: &str| {
         let question = ["auth", "can-i", "list", resource, "--as=system:serviceaccount:quorate:quorate"];
@@ -117,7 +117,7 @@ fn check_upgrades_without_lists(cluster: &ApiServer, env: &TestEnv) {
 
     cluster.kubectl(&["delete", "clusterrole/quorate"]);
     wait_for_denial("pods");
-    check().exits(0).notes("warning: the running images are not checked");
+    check().exits(3).notes("error: the running images are not checked");
 }
 
 fn check_upgrades_during_outage(cluster: &ApiServer, env: &TestEnv, unapproved: &Release) {

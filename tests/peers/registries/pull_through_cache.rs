@@ -50,7 +50,13 @@ fn start_origin() -> TestEnv {
 
 /// Attests another result for the commit of the release with the sequence 1.
 fn dissent(env: &TestEnv, release: &Release) {
-    env.attest(release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"]).exits(0);
+    env.attest(
+        release,
+        "basement",
+        AMD64.1,
+        &["--record-dissent", "--nar-hash", OTHER_NAR_HASH, "--sequence", "1"],
+    )
+    .exits(0);
 }
 
 fn verify_through_cache(program: &Path) {

@@ -1,5 +1,7 @@
 //! The Deployment of the webhook, and the optional `CronJob`s.
 
+use std::collections::BTreeMap;
+
 use quorate_types::oci::Digest;
 use serde_json::{Value, json};
 
@@ -66,11 +68,11 @@ impl WebhookInstallation {
             "matchLabelKeys": ["pod-template-hash"],
         }]);
 
-        let mut metadata = json!({ "labels": app_labels(WEBHOOK_NAME) });
-        if let Some(certificates) = self.files.get(Self::CA_FILE) {
-            // The webhook reads the certificates only at startup, so a change must replace the Pods.
-            metadata["annotations"] = json!({ "quorate.dev/ca-file": Digest::of(certificates) });
-        }
+        // Changed files replace the Pods, so `kubectl rollout status` shows whether they load.
+        let digests: BTreeMap<_, _> =
+            self.files.iter().map(|(path, content)| (path, Digest::of(content))).collect();
+        let annotations = json!({ "quorate.dev/files": Digest::of(json!(digests).to_string().as_bytes()) });
+        let metadata = json!({ "labels": app_labels(WEBHOOK_NAME), "annotations": annotations });
 
         json!({
             "apiVersion": "apps/v1",

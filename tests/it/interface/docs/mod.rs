@@ -312,6 +312,7 @@ fn the_certificate_is_that_of_the_webhook() {
     let policy = path("policies/strict.toml");
     let output = clean_command(quorate_program())
         .args(["webhook", "manifests", "--image", &image, "--policy", policy.to_str().unwrap()])
+        .env("QUORATE_REFUSE_LOSS", "false")
         .output()
         .unwrap();
     let objects = String::from_utf8(output.stdout).unwrap();

@@ -19,7 +19,7 @@ use crate::{TestEnv, clean_command};
 
 pub const API_SERVER_PEERS: [Peer; 3] = [Peer::Etcd, Peer::KubeApiserver, Peer::Kubectl];
 pub const ADMIN_TOKEN: &str = "of-the-test";
-pub const CLUSTER_TOML: &str = "version = 1\n\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n\n[[exempt]]\n\
+pub const CLUSTER_TOML: &str = "version = 1\nmode = \"warn\"\n\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n\n[[exempt]]\n\
                        repository = \"docker.io/library/*\"\nreason = \"official images\"\n";
 pub const DENIED_MESSAGE: &str = "Error from server (Forbidden): admission webhook \"validate.quorate.dev\" denied the \
                        request: ";

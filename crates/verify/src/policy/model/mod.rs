@@ -73,6 +73,32 @@ impl Policy {
         &self.image_rules
     }
 
+    /// Whether both policies have the same rules and builders, apart from their withdrawals and revocations.
+    pub fn is_same_except_for_withdrawals(&self, other: &Self) -> bool {
+        let reduce = |policy: &Self| {
+            let Self {
+                mut image_rules,
+                mut builders,
+                trusts,
+                waivers,
+                release_logs,
+                contracts,
+                digest: _,
+                unused_trusts: _,
+            } = policy.clone();
+            for rule in &mut image_rules {
+                rule.withdrawn.clear();
+                // It follows from the revocations.
+                rule.active_operators = 0;
+            }
+            for credential in builders.iter_mut().flat_map(|builder| &mut builder.credentials) {
+                credential.revoked = builder::Revocation::Never;
+            }
+            (image_rules, builders, trusts, waivers, release_logs, contracts)
+        };
+        reduce(self) == reduce(other)
+    }
+
     /// This policy without `names`, so that each rule only leads to its own repository. The digest stays.
     #[must_use]
     pub fn without_other_names(mut self) -> Self {

@@ -432,6 +432,24 @@ mod tests {
     }
 
     #[test]
+    fn only_comments_withdrawals_and_revocations_leave_a_policy_the_same() {
+        let text = sample_policy_text();
+        let withdrawal =
+            format!("quorum = 2\nwithdrawn = [{{ configs = ['{}'], reason = 'CVE' }}]", Digest::of(b""));
+        for (changed, is_same) in [
+            (format!("# ours\n{text}"), true),
+            (text.replace("quorum = 2", &withdrawal), true),
+            (format!("{text}revoked = 'compromised'\n"), true),
+            (text.replace("quorum = 2", "quorum = 1"), false),
+            (text.replace(&sample_pem(2), &sample_pem(3)), false),
+            (format!("{text}[trust.default]\ntransparency = 'none'\n"), false),
+        ] {
+            let [before, after] = [&text, &changed].map(|text| parse_policy(text).unwrap());
+            assert_eq!(before.is_same_except_for_withdrawals(&after), is_same, "{changed}");
+        }
+    }
+
+    #[test]
     fn a_minimal_policy_is_valid() {
         let policy = parse_policy(&sample_policy_text()).unwrap();
         assert_eq!(policy.builders().len(), 2);
