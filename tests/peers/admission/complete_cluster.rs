@@ -293,7 +293,7 @@ impl Cluster {
     /// Runs the commands of "Check images on the nodes" on the first node.
     pub(crate) fn check_images_on_node(&self) {
         let section = "Check images on the nodes";
-        let settings = read_blocks(section, "toml").remove(0).replace("registry.k8s.io", "open.test");
+        let settings = read_blocks(section, "toml").remove(1).replace("registry.k8s.io", "open.test");
         self.env.write("cluster.toml", settings);
         let optional_files = format!(
             "install -D -m 644 -t /etc/quorate config.json '{}'; cp root.json /etc/quorate/trusted_root.json\n",

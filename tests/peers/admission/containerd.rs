@@ -122,8 +122,9 @@ fn pull_only_approved_images(peers: [&Path; 2]) {
     env.install_node_settings();
     let (good, short) = (env.approved_candidate("git-1", "1"), env.assemble_candidate("git-2", "2"));
     let node = Node::start(&env, peers, "");
-    assert!(node.check().is_empty());
     node.assert_pulls(&short.reference);
+    env.write("etc/cluster.toml", "version = 1\nnode = \"warn\"\n");
+    assert!(node.check().is_empty());
     env.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
     assert_eq!(node.check(), ["sandbox-refused"]);
     env.write("etc/cluster.toml", ENFORCE);

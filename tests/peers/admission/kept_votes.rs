@@ -70,11 +70,10 @@ fn survive_outage(cluster: &Cluster) {
         .env
         .write("cluster.toml", fs::read_to_string(cluster.env.path("cluster.toml")).unwrap() + exemption);
     cluster.run_script(&apply_manifests);
-    // A changed Pod makes the kubelet update its volumes at once.
-    cluster.kubectl(&format!("annotate {REPLICAS} changed=yes"));
-    for replica in cluster.list_replicas() {
-        poll_until("the exemption", || cluster.ask_replica(&replica, "other.test/app:1") == "exempt");
-    }
+    // The changed file replaces the replicas, which must start during the outage.
+    cluster.wait_for_rollout("quorate", "quorate");
+    cluster.wait_for_answer("other.test/app:1", "exempt");
+    assert_each_replica_decides(cluster, &approved, &disputed);
 }
 
 /// No request names the running image before the outage.

@@ -16,9 +16,7 @@ pub(crate) fn move_to_projects(cluster: &Cluster) {
     let policy = cluster.env.read_policy();
     let (rule, _) = policy.split_once("[[builder]]").unwrap();
     let search_rule = rule.replace(REPOSITORY, SEARCH).replace("quorum = 2", "quorum = 1");
-    cluster
-        .env
-        .write_policy(format!("{policy}{}", rule.replace(REPOSITORY, SEARCH).replace("version = 1", "")));
+    cluster.env.write_policy(format!("{policy}{}", search_rule.replace("version = 1", "")));
     let shop = cluster.release("1", &SHOP_BUILDERS);
     let search = cluster.release_in(SEARCH, "2", &[SEARCH_BUILDER]);
     let forged = cluster.release_in(SEARCH, "3", &SHOP_BUILDERS);

@@ -196,7 +196,8 @@ impl PublishedProject {
     /// The third builder signs another result.
     pub(super) fn dissent(&self, candidate: &Candidate) {
         let options: Vec<_> = candidate.build_options.iter().map(|it| it.replace("pQpa", "aaaa")).collect();
-        self.attest(candidate, "basement", &options.iter().map(String::as_str).collect::<Vec<_>>());
+        let options: Vec<_> = options.iter().map(String::as_str).chain(["--record-dissent"]).collect();
+        self.attest(candidate, "basement", &options);
     }
 
     fn attest(&self, candidate: &Candidate, builder: &str, options: &[&str]) {
