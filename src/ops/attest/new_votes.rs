@@ -85,15 +85,7 @@ pub(super) async fn sign_votes_for_inputs(
         compared = leave_out_failed_platforms(request, compared, messages);
     }
 
-    let mut prepared_votes = Vec::new();
-    let mut mismatches = Vec::new();
-    for compared in compared {
-        match compared? {
-            VotePreparation::Ready(ready) => prepared_votes.push(ready),
-            VotePreparation::Differs(mismatch, dissent) => mismatches.push((*mismatch, dissent)),
-            VotePreparation::Undisputed => {}
-        }
-    }
+    let (mut prepared_votes, mismatches) = separate_mismatches(compared)?;
     if !mismatches.is_empty() {
         return Ok(Box::pin(report_mismatches(registry, request, mismatches, policy, &load_trusts)).await);
     }
@@ -108,9 +100,8 @@ pub(super) async fn sign_votes_for_inputs(
     let existing = &Box::pin(ExistingVotes::fetch(registry, request, &prepared_votes, with_addresses)).await;
 
     // `rebuild` has its own rule for narHashes (invariant 57).
-    let mut other_nar_hashes = match policy
-        .filter(|_| inputs.is_some() && request.agreement == AgreementLevel::Build)
-    {
+    let compares_nar_hashes = inputs.is_some() && request.agreement == AgreementLevel::Build;
+    let mut other_nar_hashes = match policy.filter(|_| compares_nar_hashes) {
         Some(policy) => {
             Box::pin(list_other_nar_hashes(&prepared_votes, existing, policy, &signer, &load_trusts)).await?
         }
@@ -154,11 +145,8 @@ pub(super) async fn sign_votes_for_inputs(
         match find_earlier_vote(&prepared.attached_votes, own_votes, &prepared.statement) {
             EarlierVote::Absent => {
                 let system = prepared.statement.build.system;
-                differences.extend(
-                    other_nar_hashes
-                        .extract_if(.., |other| other.system == system)
-                        .map(AttestOutcome::Differs),
-                );
+                let of_system = other_nar_hashes.extract_if(.., |other| other.system == system);
+                differences.extend(of_system.map(AttestOutcome::Differs));
                 to_sign.push((prepared, None));
             }
             EarlierVote::Same(earlier) if request.options.sign_again => {
@@ -180,18 +168,7 @@ pub(super) async fn sign_votes_for_inputs(
     }
 
     let (to_sign, earlier_votes): (Vec<_>, Vec<_>) = to_sign.into_iter().unzip();
-    if request.options.attach {
-        to_sign.iter().flat_map(|vote| &vote.warnings).for_each(|warning| messages.warn(warning));
-        let platforms = room::count_platforms(image, &request.image.repository, policy);
-        let checks = to_sign.iter().map(|vote| vote.make_room(registry, &request.vote_repository, platforms));
-        try_join_all(checks).await?.iter().flatten().for_each(|warning| messages.warn(warning));
-    }
-
-    let builds = to_sign.iter().map(|vote| &vote.statement.build);
-    let queries: BTreeSet<String> = builds.flat_map(BuildPredicate::list_query_warnings).collect();
-    for warning in &queries {
-        messages.warn(warning);
-    }
+    prepare_signing(registry, request, image, policy, &to_sign, messages).await?;
 
     let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, &signing, request, &may_sign, vote));
     // All signatures are completed, so that one error does not leave others half done.
@@ -201,6 +178,48 @@ pub(super) async fn sign_votes_for_inputs(
         reports.push(report);
     }
     Ok(reports)
+}
+
+/// A build that differs, and the dissent that it would get.
+type UnsignedDissent = (BuildMismatch, PreparedVote);
+
+fn separate_mismatches(
+    compared: Vec<Result<VotePreparation, Error>>,
+) -> Result<(Vec<PreparedVote>, Vec<UnsignedDissent>), Error> {
+    let mut ready = Vec::new();
+    let mut mismatches = Vec::new();
+    for preparation in compared {
+        match preparation? {
+            VotePreparation::Ready(vote) => ready.push(vote),
+            VotePreparation::Differs(mismatch, dissent) => mismatches.push((*mismatch, dissent)),
+            VotePreparation::Undisputed => {}
+        }
+    }
+    Ok((ready, mismatches))
+}
+
+/// Makes room for the votes in the registry, and prints their warnings.
+async fn prepare_signing(
+    registry: &Registry,
+    request: &VoteRequest,
+    image: &RawManifest,
+    policy: Option<&Policy>,
+    votes: &[PreparedVote],
+    messages: &impl Messages,
+) -> Result<(), Error> {
+    if request.options.attach {
+        votes.iter().flat_map(|vote| &vote.warnings).for_each(|warning| messages.warn(warning));
+        let platforms = room::count_platforms(image, &request.image.repository, policy);
+        let checks = votes.iter().map(|vote| vote.make_room(registry, &request.vote_repository, platforms));
+        try_join_all(checks).await?.iter().flatten().for_each(|warning| messages.warn(warning));
+    }
+
+    let builds = votes.iter().map(|vote| &vote.statement.build);
+    let queries: BTreeSet<String> = builds.flat_map(BuildPredicate::list_query_warnings).collect();
+    for warning in &queries {
+        messages.warn(warning);
+    }
+    Ok(())
 }
 
 fn require_dissent(dissents: &[PreparedVote]) -> Result<(), Error> {
