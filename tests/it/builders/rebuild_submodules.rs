@@ -167,7 +167,7 @@ fn a_command_of_the_project_needs_each_submodule_with_a_url() {
     assert_eq!(list_build_statuses(&refused), ["v1.0.0 invalid"]);
     assert!(first_build_detail(&refused).contains("the submodule `theme`"), "{}", refused.stdout);
     project.env.bed.registry.clear_requests();
-    assert_ne!(sign().code, 0);
+    sign().exits(0);
     assert!(project.list_stored_manifests().is_empty());
     assert_eq!(other.connections(), 0);
 
@@ -175,6 +175,6 @@ fn a_command_of_the_project_needs_each_submodule_with_a_url() {
     project.git(&["add", ".gitmodules"]);
     let with_stray_entry = publish_and_vote(&project, "v1.1.0");
     build().notes("the submodule `theme` stays empty, because `.gitmodules` has no URL");
-    sign();
+    sign().exits(0);
     assert!(project.is_approved(&with_stray_entry));
 }
