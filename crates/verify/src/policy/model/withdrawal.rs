@@ -64,7 +64,7 @@ impl Policy {
     }
 
     /// The `[[image.withdrawn]]` entry with this digest, in any image rule.
-    pub(crate) fn find_withdrawal(&self, digest: &Digest) -> Option<&Withdrawal> {
+    pub fn find_withdrawal(&self, digest: &Digest) -> Option<&Withdrawal> {
         self.image_rules.iter().flat_map(|rule| &rule.withdrawn).find(|one| one.configs.contains(digest))
     }
 }
