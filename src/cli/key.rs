@@ -20,7 +20,7 @@ use super::signing::DEFAULT_PASSPHRASE_VARIABLE;
 
 /// Create a builder's key, or print its public key
 ///
-/// To revoke a stolen key, set `revoked = "compromised"` on it in the policy.
+/// To revoke a stolen key, use `quorate policy revoke`.
 #[derive(Args)]
 pub(super) struct KeyArgs {
     #[command(subcommand)]

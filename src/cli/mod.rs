@@ -34,6 +34,7 @@ mod publish;
 mod push;
 mod pushed_tags;
 mod rebuild;
+mod release_name;
 mod release_records;
 mod resolve;
 mod run;

@@ -290,6 +290,7 @@ fn find_unjudged_tag(status: &RepositoryStatus) -> Option<&Tag> {
             || matches!(row.change, Some(ApprovalChange::Gains(_)))
             || matches!(row.state, ReleaseState::Disputed | ReleaseState::Withdrawn)
             || row.promotion.is_some() && !row.has_alarm()
+            || row.tags.iter().flat_map(|tag| &tag.check).any(|check| check.revoked_votes().is_some())
     };
     // Without the right options, each version looks like one from before the first vote.
     let is_open = |tag: &&RowTag| matches!(tag.excuse, None | Some(Excuse::BeforeVotes));
@@ -325,7 +326,7 @@ fn find_lost_approvals(report: &StatusReport) -> Option<Error> {
     let mut hint = "check whether these releases may end".to_owned();
     if refusals.iter().any(|refusal| refusal.reason.is_some_and(is_revocation)) {
         hint.push_str(
-            ". If the key is stolen, push the revocation and roll it out now, because the key counts until then. These \
+            ". If the key is stolen, merge the revocation and roll it out now, because the key counts until then. These \
              releases are then refused until they have new votes",
         );
     } else if refusals.iter().any(|refusal| refusal.lacks_votes) {

@@ -271,7 +271,7 @@ mod tests {
 
         assert_eq!(format("verify"), "quorate verify app:1 --tls a --votes-from b --policy p --offline");
         assert_eq!(format("assemble"), "quorate assemble app:1 --tls a --policy p");
-        assert_eq!(format("policy withdraw"), "quorate policy withdraw app:1 --tls a");
+        assert_eq!(format("resolve"), "quorate resolve app:1 --tls a");
     }
 
     #[test]

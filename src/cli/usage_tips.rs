@@ -39,13 +39,13 @@ const HABITS: &[Habit] = &[
     after(
         PROGRAM,
         &["rollback"],
-        "to return to an older release, use: quorate promote IMAGE:VERSION --allow-rollback\n\
+        "to return to an older release, use: quorate promote VERSION --allow-rollback\n\
          it also moves `latest`: try `--dry-run` first, and add `--tag 1.4` for an older line",
     ),
     after(
         PROGRAM,
         &["withdraw", "yank", "delete"],
-        "to withdraw a release, use: quorate policy withdraw IMAGE",
+        "to withdraw a release, use: quorate policy withdraw VERSION",
     ),
     after(PROGRAM, &["ls", "list"], "to list the releases, use: quorate status REPOSITORY"),
     after(PROGRAM, &["digest"], "to print the digest of a tag, use: quorate resolve IMAGE"),
@@ -55,12 +55,8 @@ const HABITS: &[Habit] = &[
     after(PROGRAM, &["login"], "the logins of `docker login` and `podman login` apply"),
     anywhere(
         &["revoke"],
-        "to revoke a key, replace `key = OLD` in its `[[builder]]` by:\n\
-         keys = [{ key = OLD, revoked = \"compromised\" }, { key = \"\"\"NEW\"\"\" }]\n\
-         OLD stays as it is, with its quotes: PEM text or a file name\n\
-         NEW is the content of the new `.pub` file\n\
-         for the releases that then need a new vote, use: quorate status\n\
-         to withdraw a release, use: quorate policy withdraw IMAGE",
+        "to revoke a key, use: quorate policy revoke BUILDER --stolen-since always\n\
+         to withdraw a release, use: quorate policy withdraw VERSION",
     ),
     anywhere(
         &["remove-builder"],
@@ -188,10 +184,9 @@ mod tests {
             HABITS.iter().flat_map(|habit| habit.tip.lines()).filter_map(|tip| tip.rsplit(": ").next());
         for line in endings.filter(|text| text.starts_with("quorate ")) {
             let words = line.split(' ').map(|word| match word {
-                "IMAGE" | "IMAGE…" | "IMAGE:VERSION" | "INDEX" | "OTHER" | "REPOSITORY:TAG" => {
-                    "r.example/app:1"
-                }
+                "IMAGE" | "IMAGE…" | "INDEX" | "OTHER" | "REPOSITORY:TAG" => "r.example/app:1",
                 "REPOSITORY" => "r.example/app",
+                "VERSION" => "1.4.2",
                 word => word,
             });
             program.clone().try_get_matches_from(words).unwrap_or_else(|error| panic!("{line}: {error}"));

@@ -5,8 +5,10 @@ use quorate_judge::context::JudgingContext;
 use quorate_report::builder_report::{BuilderReport, BuilderReports, MissingVote, ReportSubject};
 use quorate_system::clock;
 use quorate_types::oci::{Repository, Tag};
-use quorate_verify::policy::PlatformRow;
+use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::outlook::{VoteOutlook, VoteTerms};
+use quorate_verify::policy::decision::verdict::BuilderCell;
+use quorate_verify::policy::{PlatformRow, VoteStatus};
 
 /// `repository` has the image, whose votes are `platforms`.
 pub(super) async fn read_builder_reports(
@@ -19,10 +21,34 @@ pub(super) async fn read_builder_reports(
         return BuilderReports::default();
     };
 
+    let can_help = |row: &PlatformRow, cell: &BuilderCell| outlook.can_help(&cell.builder, &row.platform);
+    read_reports(context, repository, (commit, git_ref), platforms, can_help).await
+}
+
+/// The reports of the builders that an approved release does not need. Such a builder need not report.
+pub(super) async fn read_reports_on_release(
+    context: &JudgingContext<'_>,
+    repository: &Repository,
+    release: (&CommitHash, &str),
+    platforms: &[PlatformRow],
+) -> BuilderReports {
+    let is_missing = |_: &PlatformRow, cell: &BuilderCell| cell.status == VoteStatus::Missing;
+    let mut reports = read_reports(context, repository, release, platforms, is_missing).await;
+    reports.votes.retain(|vote| vote.report.is_some());
+    reports
+}
+
+async fn read_reports(
+    context: &JudgingContext<'_>,
+    repository: &Repository,
+    (commit, git_ref): (&CommitHash, &str),
+    platforms: &[PlatformRow],
+    is_wanted: impl Fn(&PlatformRow, &BuilderCell) -> bool,
+) -> BuilderReports {
     // A second builder only begins after the first vote.
     let voted = platforms.iter().filter(|row| row.have > 0);
-    let cells = voted.flat_map(|row| row.cells.iter().map(move |cell| (row, &cell.builder)));
-    let missing = cells.filter(|(row, builder)| outlook.can_help(builder, &row.platform));
+    let cells = voted.flat_map(|row| row.cells.iter().map(move |cell| (row, cell)));
+    let missing = cells.filter(|(row, cell)| is_wanted(row, cell)).map(|(row, cell)| (row, &cell.builder));
 
     let reads = missing.map(async |(row, builder)| {
         let tag = ReportSubject { repository, manifest: row.digest?, commit, git_ref, builder }.to_tag()?;

@@ -24,6 +24,7 @@ pub(crate) mod publish;
 pub(crate) mod push;
 pub(crate) mod rebuild;
 pub(crate) mod record;
+pub(crate) mod release_search;
 pub(crate) mod sign;
 pub(crate) mod status;
 pub(crate) mod verify;

@@ -6,13 +6,16 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join_all};
 use quorate_clients::registry::Registry;
 use quorate_image::ImageStore;
+use quorate_report::status::{ReleaseRow, ReleaseState, RepositoryStatus};
 use quorate_storage::images;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
 use quorate_types::oci::{
-    Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Tag, media_type,
+    Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Tag, TagOrDigest, media_type,
 };
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::requested_quorum::find_higher_quorum_of_verify;
+use quorate_verify::policy::{Policy, RequiredQuorum};
 
 use quorate_judge::image_parts::fetch_required_manifest;
 
@@ -21,36 +24,115 @@ const MAX_VERSION_TAGS: usize = 16;
 /// The time for reading these tags.
 const VERSION_TAGS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The digest of an index or image, and the configuration digest of each image in it.
-///
-/// If an image is deleted, or has no configuration, the list has the digest of the reference instead. A policy accepts that
-/// digest too.
+/// A release, and the digests by which a policy can withdraw it.
+pub(crate) struct ReleaseDigests {
+    pub(crate) reference: Reference,
+    /// The digest of the index, or of the only manifest.
+    pub(crate) digest: Digest,
+    /// The configuration of each image. An image that is deleted, or has no configuration, is left out.
+    pub(crate) configs: Vec<(Option<Platform>, Digest)>,
+}
+
+/// An image of a withdrawn release that stays approved, because other releases have it.
+pub(crate) struct SparedImage {
+    pub(crate) platform: Option<Platform>,
+    /// The names of these releases.
+    pub(crate) releases: Vec<String>,
+}
+
+impl ReleaseDigests {
+    /// The rows that this name stands for. A digest, and a tag that the rows lack, stand for each commit of the index.
+    fn select_rows<'r>(&self, rows: impl Iterator<Item = &'r ReleaseRow>) -> Vec<&'r ReleaseRow> {
+        let has_tag = |row: &&ReleaseRow| matches!(&self.reference.target, TagOrDigest::Tag(tag) if row.tags.iter().any(|listed| listed.name == *tag));
+        let (tagged, others): (Vec<_>, Vec<_>) =
+            rows.filter(|row| row.digest == Some(self.digest)).partition(has_tag);
+        if tagged.is_empty() { others } else { tagged }
+    }
+
+    /// Removes the images that one of the `others` has.
+    pub(crate) fn spare_images_of(&mut self, others: &[&ReleaseRow]) -> Vec<SparedImage> {
+        let mut spared = Vec::new();
+        self.configs.retain(|(platform, config)| {
+            let sharing =
+                others.iter().filter(|row| row.images.as_ref().is_some_and(|images| images.contains(config)));
+            let releases: Vec<_> = sharing.map(|row| name_release(row)).collect();
+            let is_own = releases.is_empty();
+            spared.extend((!is_own).then(|| SparedImage { platform: platform.clone(), releases }));
+            is_own
+        });
+        spared
+    }
+}
+
+/// The releases with the quorum of `verify`, except for the commits of the `withdrawn` ones.
 ///
 /// # Errors
+/// If an image was not judged, because it may be such a release.
+pub(crate) fn list_other_releases<'s>(
+    policy: &Policy,
+    statuses: &'s [RepositoryStatus],
+    withdrawn: &[ReleaseDigests],
+) -> Result<Vec<&'s ReleaseRow>, Error> {
+    let rows = || statuses.iter().flat_map(|status| status.rows.iter().map(move |row| (status, row)));
+    let unjudged = rows().filter(|(_, row)| row.images.is_none()).filter_map(|(_, row)| row.error.as_ref());
+    let unlisted =
+        statuses.iter().filter_map(|status| status.error.as_ref().filter(|_| status.rows.is_empty()));
+    if let Some(error) =
+        unjudged.chain(unlisted).chain(statuses.iter().flat_map(|status| &status.pull_limit)).next()
+    {
+        return Err(error.clone());
+    }
+
+    let named = withdrawn.iter().flat_map(|release| release.select_rows(rows().map(|(_, row)| row)));
+    let commits: BTreeSet<_> = named.filter_map(|row| row.commit.as_ref()).collect();
+    let has_quorum = |status: &RepositoryStatus, row: &ReleaseRow| {
+        let higher = find_higher_quorum_of_verify(policy, &status.repository, &[]);
+        let has_votes = |needed: &RequiredQuorum| {
+            row.votes.iter().all(|votes| votes.have >= needed.quorum.get() as usize)
+        };
+        row.has_approved_tag() || row.state == ReleaseState::Ready && higher.is_none_or(has_votes)
+    };
+
+    let others = rows().filter(|(status, row)| {
+        has_quorum(status, row) && row.commit.as_ref().is_some_and(|commit| !commits.contains(commit))
+    });
+    Ok(others.map(|(_, row)| row).collect())
+}
+
+/// The version of a release, or else its first tag.
+pub(crate) fn name_release(row: &ReleaseRow) -> String {
+    let tag = || row.tags.first().map_or_default(|tag| format!("`{}`", tag.name));
+    row.version.as_ref().map_or_else(tag, ToString::to_string)
+}
+
+/// # Errors
 /// If the registry could not be read, or the reference is not an image.
-pub(crate) async fn fetch_config_digests(
+pub(crate) async fn fetch_release_digests(
     registry: &Registry,
     image: &Reference,
-) -> Result<(Digest, Vec<(Option<Platform>, Digest)>), Error> {
+) -> Result<ReleaseDigests, Error> {
     let raw_manifest = fetch_required_manifest(registry, image).await?;
     let malformed =
         |what: Digest| Error::invalid_request(format!("`{}@{what}` is not an image", image.repository));
     let digest = raw_manifest.digest;
+    let to_digests = |configs| ReleaseDigests { reference: image.clone(), digest, configs };
 
     if media_type::is_manifest(&raw_manifest.media_type) {
         let manifest =
             Manifest::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
-        return Ok((digest, vec![(None, manifest.config.digest)]));
+        return Ok(to_digests(vec![(None, manifest.config.digest)]));
     }
     // Docker's schema 1 has no configuration.
     if !media_type::is_index(&raw_manifest.media_type) {
-        return Ok((digest, vec![(None, digest)]));
+        return Ok(to_digests(Vec::new()));
     }
 
     let index = ImageIndex::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
     let store = ImageStore::Repository(image.repository.clone());
-    // A manifest without a platform is not an image of a release.
-    let images = index.manifests.iter().filter(|child| child.platform.is_some()).take(MAX_INDEX_MANIFESTS);
+    // A manifest without a platform is not an image of a release, and neither is an attestation of BuildKit.
+    let is_image =
+        |child: &&Descriptor| child.platform.as_ref().is_some_and(|platform| platform.os() != "unknown");
+    let images = index.manifests.iter().filter(is_image).take(MAX_INDEX_MANIFESTS);
 
     let reads = images.map(async |child: &Descriptor| {
         let Some(raw) = images::fetch_stored_manifest(registry, &store, child.digest).await? else {
@@ -61,9 +143,7 @@ pub(crate) async fn fetch_config_digests(
         Ok::<_, Error>(Some((child.platform.clone(), manifest.config.digest)))
     });
 
-    let configs = try_join_all(reads).await?;
-    let index_entry = configs.contains(&None).then_some((None, digest));
-    Ok((digest, configs.into_iter().flatten().chain(index_entry).collect()))
+    Ok(to_digests(try_join_all(reads).await?.into_iter().flatten().collect()))
 }
 
 /// The highest version tags in `tags` that name one of the `images`. Tags that cannot be read are left out.

@@ -72,3 +72,6 @@ limits! {
     /// between two pieces, so no piece may take minutes.
     MAX_ZSTD_RATIO: u64 = 1_100, "decompressed zstd layer above 1 GiB, in multiples of the layer";
 }
+
+/// The most bytes of the mark of a rollback.
+pub const MAX_ROLLBACK_MARK_BYTES: u64 = 64 << 10;

@@ -42,6 +42,7 @@ use quorate_verify::attestation::{
 };
 use quorate_verify::monitor::{MonitorState, SignatureRecord, entry, gossip};
 use quorate_verify::policy::Policy;
+use quorate_verify::policy::plan::rollback_mark::PlatformImages;
 use quorate_verify::release_log::{ReleaseLog, ReleaseRecord};
 use quorate_verify::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
 pub use rebuild::{branch_pattern, signers_file};
@@ -187,10 +188,14 @@ pub fn index(bytes: &[u8]) -> bool {
     true
 }
 
-/// A manifest, whose bytes are kept, a signed manifest in Docker's schema 1, or the kept votes of a cluster.
+/// A manifest, whose bytes are kept, a signed manifest in Docker's schema 1, the mark of a rollback, or the kept votes of a cluster.
 pub fn manifest(bytes: &[u8]) -> bool {
     for kept in KeptVotes::parse_concatenated(bytes) {
         assert_eq!(KeptVotes::parse(&kept.to_bytes().unwrap()).unwrap(), kept);
+    }
+    let images = PlatformImages::from_iter([b"amd64", b"arm64"].map(|name| Digest::of(name)));
+    if let Some(tags) = images.parse_mark(bytes.to_vec()) {
+        assert_eq!(images.parse_mark(images.to_mark(&tags).unwrap().bytes().to_vec()), Some(tags));
     }
     assert!(remove_signatures(bytes).is_none_or(|content| content.len() <= 2 * bytes.len()));
     let Ok(manifest) = Manifest::parse(bytes.to_vec()) else { return false };

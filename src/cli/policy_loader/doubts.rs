@@ -221,6 +221,26 @@ pub(super) async fn warn_of_local_changes(
     }
 }
 
+/// The policy of each change in the checkout, after a description of that change.
+pub(super) async fn read_changed_policies(
+    source: &PolicySource,
+    policy: &Path,
+    paths: &[PathBuf],
+) -> Result<Vec<(String, Policy)>, Error> {
+    let mut policies = Vec::new();
+    for change in source.list_local_changes(paths).await? {
+        let changed = match &change {
+            LocalChange::Uncommitted(_) => quorate_system::files::read_policy(policy)?,
+            LocalChange::Unpushed(branch) => {
+                let commit = Box::pin(PolicySource::resolve(&format!("refs/heads/{branch}"))).await?;
+                commit.read_policy(policy).await?.policy
+            }
+        };
+        policies.push((describe_local_change(&change, source).0, changed));
+    }
+    Ok(policies)
+}
+
 /// The problem, and the advice.
 fn describe_local_change(change: &LocalChange, source: &PolicySource) -> (String, String) {
     let commit = source.commit_files();

@@ -20,6 +20,16 @@ pub(in crate::cli) fn read_policy_file(
     path: &Path,
     session: &CommandSession,
 ) -> Result<PolicyWithFiles, Error> {
+    let read = read_policy_silently(path, session)?;
+    print_policy_warnings(&read.policy, session);
+    Ok(read)
+}
+
+/// For an edit, which warns of its result instead.
+pub(in crate::cli) fn read_policy_silently(
+    path: &Path,
+    session: &CommandSession,
+) -> Result<PolicyWithFiles, Error> {
     refuse_policy_url(path, &session.typed)?;
 
     if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
@@ -27,9 +37,7 @@ pub(in crate::cli) fn read_policy_file(
         return Err(error.hint(advise_on_empty_policy(path, session)));
     }
 
-    let read = files::read_policy_with_files(path)?;
-    print_policy_warnings(&read.policy, session);
-    Ok(read)
+    files::read_policy_with_files(path)
 }
 
 pub(in crate::cli) fn print_policy_warnings(policy: &Policy, session: &CommandSession) {

@@ -17,7 +17,7 @@ mod request;
 mod source;
 mod url;
 
-pub(super) use file::{print_policy_warnings, read_policy_file};
+pub(super) use file::{print_policy_warnings, read_policy_file, read_policy_silently};
 pub(super) use need::{DEFAULT_POLICY, PolicyNeed};
 pub(super) use request::{LoadedPolicy, PolicyRequest};
 pub(super) use source::SelectedSource;

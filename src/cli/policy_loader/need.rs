@@ -7,6 +7,8 @@ pub(in crate::cli) const DEFAULT_POLICY: &str = "quorate.toml";
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::cli) enum PolicyNeed {
     Promote,
+    /// `promote --allow-rollback`.
+    Rollback,
     /// `publish` and `anchor submit`.
     Publish,
     Pack,
@@ -62,6 +64,8 @@ pub(super) enum DefaultPolicy {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reaction {
     Stop,
+    /// The changed policy must approve the release too.
+    Compare,
     Warn,
     Ignore,
 }
@@ -71,10 +75,11 @@ impl PolicyNeed {
         use DefaultPolicy::{
             DefaultBranch, FolderFile, FromOption, NearestFile, NeedsFile, NeedsOption, Nothing,
         };
-        use Reaction::{Ignore, Stop, Warn};
+        use Reaction::{Compare, Ignore, Stop, Warn};
 
         let (default, doubtful_source, local_changes, policy_of_git_tag) = match self {
             Self::Promote => (DefaultBranch, Stop, Stop, Stop),
+            Self::Rollback => (DefaultBranch, Stop, Compare, Stop),
             // A publisher and a cluster have a repository of their own, whose git tags are no releases.
             Self::Publish => (DefaultBranch, Stop, Stop, Ignore),
             Self::Audit => (NeedsOption, Stop, Warn, Ignore),

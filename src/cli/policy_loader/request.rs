@@ -297,9 +297,7 @@ impl<'a> PolicyRequest<'a> {
         let read = source.place.read_policy(path).await;
         let read = read.map_err(|error| if is_fetched { advise_past_failed_fetch(error) } else { error })?;
 
-        let named_files = read.named_files.keys().map(|name| path.with_file_name(name));
-        let paths: Vec<PathBuf> = [path.to_owned()].into_iter().chain(named_files).collect();
-        self.check_commit(source, &[&read.policy], &paths, session).await?;
+        self.check_commit(source, &[&read.policy], &list_paths(path, &read), session).await?;
 
         source.announce(&format!("the policy `{}`", path.display()), session).await?;
         print_policy_warnings(&read.policy, session);
@@ -323,12 +321,29 @@ impl<'a> PolicyRequest<'a> {
             Reaction::Stop if self.git_ref.is_none() => {
                 Box::pin(doubts::refuse_local_changes(&source.place, paths)).await?;
             }
-            Reaction::Stop | Reaction::Warn => {
+            Reaction::Compare if self.git_ref.is_none() => {}
+            Reaction::Stop | Reaction::Compare | Reaction::Warn => {
                 Box::pin(doubts::warn_of_local_changes(&source.place, paths, session)).await;
             }
             Reaction::Ignore => {}
         }
         Ok(())
+    }
+
+    /// The changed policies of the checkout that must approve a release too, each after a description of its change.
+    pub(in crate::cli) async fn read_unmerged_policies(
+        &self,
+        loaded: &LoadedPolicy,
+    ) -> Result<Vec<(String, Policy)>, Error> {
+        if self.need.rules().local_changes != Reaction::Compare || self.git_ref.is_some() {
+            return Ok(Vec::new());
+        }
+        doubts::read_changed_policies(
+            &loaded.source.place,
+            &loaded.path,
+            &list_paths(&loaded.path, &loaded.files),
+        )
+        .await
     }
 
     pub(in crate::cli) fn check_pinned_digest(&self, policy: &Policy, path: &Path) -> Result<(), Error> {
@@ -344,6 +359,12 @@ impl<'a> PolicyRequest<'a> {
             "the policy or one of its key files has changed; check the change before you use the new digest",
         ))
     }
+}
+
+/// The file of a policy, and the files that it names.
+fn list_paths(path: &Path, read: &PolicyWithFiles) -> Vec<PathBuf> {
+    let named_files = read.named_files.keys().map(|name| path.with_file_name(name));
+    [path.to_owned()].into_iter().chain(named_files).collect()
 }
 
 fn to_fetch_options<'a>(

@@ -1,6 +1,7 @@
 //! `quorate promote`.
 
 mod steps;
+mod unmerged_policy;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -26,7 +27,8 @@ pub(super) use self::steps::acknowledge_interrupt;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::policy_args::ApprovalArgs;
-use super::policy_loader::PolicyNeed;
+use super::policy_loader::{LoadedPolicy, PolicyNeed, PolicyRequest};
+use super::release_name::ReleaseName;
 use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
 use super::signing::SigningArgs;
@@ -47,12 +49,12 @@ const MAX_TIMED_STEPS: u32 = 10;
 #[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 #[command(after_help = "\
 Examples:
+  quorate promote 1.4.2
   quorate promote ghcr.io/acme/app:git-0123abc --wait 30m
   quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2")]
 pub(super) struct PromoteArgs {
-    /// Image, by tag or digest
-    #[arg(value_parser = parse_image_name::<ImageName>)]
-    image: ImageName,
+    /// Version such as `1.4.2`, or image by tag or digest
+    image: ReleaseName,
     /// Tag for the image. May be repeated [default: all tags of the policy]
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PROMOTE_TAG")]
     tags: Vec<SeparatedList<Tag>>,
@@ -67,7 +69,7 @@ pub(super) struct PromoteArgs {
     /// Move the tag only if it names this image now, or does not exist (`absent`). May be repeated
     #[arg(long, value_name = "TAG=DIGEST", env = "QUORATE_EXPECT_OLD")]
     expect_old: Vec<SeparatedList<ExpectedTagValue>>,
-    /// Allow tags to move back to an older release
+    /// Allow tags to move back to an older release, and keep them from returning
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_ALLOW_ROLLBACK")]
     allow_rollback: bool,
     /// Allow tags to leave this unapproved image: a digest, or `previous`. May be repeated
@@ -126,30 +128,43 @@ impl CliCommand for PromoteArgs {
         RunSettings {
             media_type: report::MEDIA_TYPE,
             report_file: self.report.clone(),
-            repository: Some(self.image.reference.repository.clone()),
+            repository: self.image.repository().cloned(),
             time_limit: Some(self.total_time_limit(defaults.time_limit)),
             ..defaults
         }
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        self.to_settings(session).await?.promote(session).await
+        let need = if self.allow_rollback { PolicyNeed::Rollback } else { PolicyNeed::Promote };
+        let policy = self.approval.rules.to_request(need);
+        let loaded = match &self.image {
+            ReleaseName::Version(_) => Some(Box::pin(policy.load(session)).await?),
+            ReleaseName::Image(_) => None,
+        };
+
+        let image = self.image.to_image(loaded.as_ref().map(LoadedPolicy::policy))?;
+        self.to_settings(policy, image, session).await?.promote(loaded, session).await
     }
 }
 
 impl PromoteArgs {
-    async fn to_settings(&self, session: &CommandSession) -> Result<PromoteSettings<'_>, Error> {
+    async fn to_settings<'a>(
+        &'a self,
+        policy: PolicyRequest<'a>,
+        image: ImageName,
+        session: &CommandSession,
+    ) -> Result<PromoteSettings<'a>, Error> {
         let rules = &self.approval.rules;
         Ok(PromoteSettings {
-            policy: rules.to_request(PolicyNeed::Promote),
-            image: self.image.clone(),
+            policy,
+            job_commit: Self::find_commit_of_job(&image, session).await,
+            image,
             to: self.to.clone(),
             votes_from: rules.list_vote_repositories()?,
             tags: flatten_lists(&self.tags),
             git_ref: self.git_ref.clone().filter(|name| name != NO_REQUIREMENT),
             quorum: self.approval.to_requested_quorum(),
             expected_commit: self.approval.expect_commit.0.clone(),
-            job_commit: self.find_commit_of_job(session).await,
             expect_old: self.collect_expected_tags()?,
             allow_rollback: self.allow_rollback,
             adopt: flatten_lists(&self.adopt),
@@ -177,14 +192,14 @@ impl PromoteArgs {
 
     /// The default of `--expect-commit`: the commit of a CI job that promotes the candidate of its own git tag. That git tag may
     /// have moved since the job began. Other jobs, such as a rollback, promote other commits.
-    async fn find_commit_of_job(&self, session: &CommandSession) -> Option<CommitHash> {
+    async fn find_commit_of_job(image: &ImageName, session: &CommandSession) -> Option<CommitHash> {
         if is_variable_set("QUORATE_EXPECT_COMMIT")
             || !session.typed.list_values(&["--expect-commit"]).is_empty()
         {
             return None;
         }
 
-        let git_tag = self.image.tag()?.as_str().strip_prefix("git-")?;
+        let git_tag = image.tag()?.as_str().strip_prefix("git-")?;
         // A tag cannot have the `/` or `+` of a git tag.
         let simplify = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
         let job = origin::find_git_tag_of_job().await?;

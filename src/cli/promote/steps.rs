@@ -28,11 +28,13 @@ use url::Url;
 use crate::cli::command::CommandOutput;
 use crate::cli::policy_loader::{LoadedPolicy, PolicyRequest};
 use crate::cli::pushed_tags::MissingIndex;
+use crate::cli::release_name::{FoundImage, VersionSearch};
 use crate::cli::release_records::{RecordServices, ReleaseRecordArgs};
 use crate::cli::session::CommandSession;
 use crate::cli::signing::SigningArgs;
 use crate::cli::timeouts;
 use crate::cli::trust::TrustArgs;
+use crate::cli::typed_command::append_command;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::promote::{
     FollowedBranch, PromoteRequest, PromotionPolicy, PromotionProgress, continue_promotion,
@@ -42,6 +44,7 @@ const LOWER_COPY_HINT: &str =
     "a copy needs the quorum of `verify`. To copy for a lower environment, name it with `--environment`";
 
 /// What the user has decided about a promotion. None of it depends on the policy, which can change during a wait.
+#[derive(Clone)]
 pub(super) struct PromoteSettings<'a> {
     pub(super) policy: PolicyRequest<'a>,
     pub(super) image: ImageName,
@@ -78,22 +81,35 @@ struct PromotionKeys {
 }
 
 impl PromoteSettings<'_> {
-    /// Promotes, and begins again each time that the branch of a fetched policy changes it.
-    pub(super) async fn promote(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+    /// Promotes, and begins again each time that the branch of a fetched policy changes it. `first` is the policy, if the caller
+    /// has loaded it.
+    pub(super) async fn promote(
+        &self,
+        mut first: Option<LoadedPolicy>,
+        session: &CommandSession,
+    ) -> Result<CommandOutput, Error> {
         let mut progress = PromotionProgress::new(self.wait, &session.interrupt, session);
         let mut keys = PromotionKeys::default();
         let mut current: Option<LoadedPolicy> = None;
+        let mut found: Option<Self> = None;
 
         loop {
             let attempt = async {
                 let registry = self.connect(session)?;
                 let request = self.policy.with_early_login(&registry, &self.image.reference.repository);
-                let loaded = match &current {
-                    Some(earlier) => request.reload(earlier, session).await?,
-                    None => request.load(session).await?,
+                let loaded = match (first.take(), &current) {
+                    (Some(first), _) => first,
+                    (None, Some(earlier)) => request.reload(earlier, session).await?,
+                    (None, None) => request.load(session).await?,
                 };
-                self.promote_by_policy(current.insert(loaded), &registry, &mut progress, &mut keys, session)
-                    .await
+                let loaded = current.insert(loaded);
+
+                // A later policy must not change which image the run promotes.
+                let settings = match &found {
+                    Some(settings) => settings,
+                    None => found.insert(Box::pin(self.find_image(loaded, &registry, session)).await?),
+                };
+                settings.promote_by_policy(loaded, &registry, &mut progress, &mut keys, session).await
             };
             let result = Box::pin(attempt).await;
 
@@ -110,6 +126,22 @@ impl PromoteSettings<'_> {
                 }
             }
         }
+    }
+
+    /// These settings with the image that a version stands for.
+    async fn find_image(
+        &self,
+        loaded: &LoadedPolicy,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Result<Self, Error> {
+        let policy = loaded.policy();
+        let registry = &registry.with_deadline(self.step_timeout);
+        let search = VersionSearch { registry, policy, votes_from: &self.votes_from, session };
+        let load_trusts = self.trust.load_policy_trusts(policy, &loaded.source, registry, session);
+
+        let FoundImage { image, git_ref } = search.find_image(&self.image, Box::pin(load_trusts)).await?;
+        Ok(Self { image, git_ref: self.git_ref.clone().or(git_ref), ..self.clone() })
     }
 
     fn destination(&self) -> &Repository {
@@ -189,6 +221,8 @@ impl PromoteSettings<'_> {
             interrupt: &session.interrupt,
         };
 
+        Box::pin(self.check_unmerged_policies(loaded, &request, registry, session)).await?;
+
         let current = PromotionPolicy {
             policy,
             trusts: &trusts,
@@ -240,7 +274,11 @@ impl PromoteSettings<'_> {
             && self.find_quorum_of_copy(policy).is_some();
         let hints = job_hint.into_iter().chain(lacks_quorum_of_copy.then(|| LOWER_COPY_HINT.to_owned()));
         let warnings = report.list_warnings();
-        let mut output = to_command_output(report, policy).with_warnings(warnings);
+        let rollback = (report.needs_rollback_to_move() && !self.allow_rollback).then(|| {
+            let command = session.typed.with_options(&["--allow-rollback"]);
+            append_command("no tag moved, because a newer release has them. To roll back to this one, add `--allow-rollback`", command)
+        });
+        let mut output = to_command_output(report, policy).with_warnings(warnings).with_notes(rollback);
         output.error = output.error.map(|error| complete_missing_option(error, session));
         output.error = output.error.map(|error| hints.fold(error, Error::add_hint));
         if let Some(error) = output.error.take_if(|_| is_platform_image) {

@@ -480,7 +480,7 @@ impl RebuildArgs {
         found.ok_or_else(|| {
             Error::invalid_request(format!("the policy has no builder {what}")).hint_policy_change(
                 "to try the build, run `quorate rebuild --check` in a checkout. The project adds a builder with \
-                 `quorate policy add-builder NAME --operator NAME --public-key FILE >> quorate.toml`",
+                 `quorate policy add-builder NAME --operator NAME --public-key FILE`",
             )
         })
     }

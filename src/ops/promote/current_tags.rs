@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures_util::future::{join, try_join_all};
+use futures_util::future::{OptionFuture, join, try_join_all};
 use quorate_clients::registry::{HeldManifests, RawManifest, RegistryError};
 use quorate_judge::image_parts::GatheredImage;
 use quorate_judge::log_check::RegistryLogSource;
@@ -16,7 +16,10 @@ use quorate_verify::policy::plan::moves::CurrentTagTarget;
 use quorate_verify::policy::plan::newest_release::MAX_RIVAL_TAGS;
 use quorate_verify::policy::plan::planner::{PlanStep, TagPlanner};
 use quorate_verify::policy::plan::previous_release::PreviousReleaseSearch;
-use quorate_verify::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagPlan, plan_tags};
+use quorate_verify::policy::plan::rollback_mark::{BoundTags, MarkState, PlatformImages};
+use quorate_verify::policy::plan::{
+    CurrentTag, NewerReleaseResult, TagMoveOptions, TagPlan, TagStep, plan_tags,
+};
 use quorate_verify::policy::{Approval, TagKind};
 
 use super::blocked_image::RegistryBlock;
@@ -51,6 +54,8 @@ pub(super) struct FetchedTags {
     /// The images that mutable tags name, except for the promoted image.
     images: BTreeMap<Digest, Result<PositionVotes, RegistryBlock>>,
     tag_list: Option<RepositoryTagList>,
+    /// The mark of the promoted release, if a moving tag may go to it.
+    mark: Result<BoundTags, Error>,
 }
 
 struct FetchedTag {
@@ -73,6 +78,18 @@ impl ImageUnderTag {
         let position = self.position.as_ref()?;
         let image = UnapprovedImage::under_tag(&self.current, position.to_refusing_verdict()?)?;
         Some(if position.belongs_to_other_rule { image.into_release_of_other_rule() } else { image })
+    }
+}
+
+impl PlannedTags {
+    fn explain_unread_mark(&mut self, mark: Result<BoundTags, Error>) {
+        if let Err(error) = mark
+            && self.plan.steps.contains(&TagStep::SearchIncomplete)
+        {
+            let problem = "no moving tag was written: it is not known whether this release was rolled back";
+            self.failed_search =
+                Some(Error::undecided(problem).wrap(error).or_hint("run the same command again"));
+        }
     }
 }
 
@@ -102,7 +119,8 @@ impl PromotionRun<'_> {
             current.target == CurrentTagTarget::Same
                 || !self.context.ceilings.is_exceeded(&current.tag, approval)
         });
-        let planned = Box::pin(self.answer_planner(approval, tags, fetched.tag_list)).await?;
+        let mut planned = Box::pin(self.answer_planner(approval, tags, fetched.tag_list)).await?;
+        planned.explain_unread_mark(fetched.mark);
 
         let blocks = fetched.images.into_iter().filter_map(|(digest, image)| Some((digest, image.err()?)));
         let current = list_current_tags(&planned.tags);
@@ -229,7 +247,10 @@ impl PromotionRun<'_> {
         let searches = BTreeMap::from([(tag.clone(), NewerReleaseResult::NoNewerRelease)]);
         let plan =
             plan_tags(&image.approval, &list_current_tags(&tags), &searches, &TagMoveOptions::default());
-        Ok(PlannedTags { tags, plan, tag_list: None, newer_releases: BTreeMap::new(), failed_search: None })
+        let mut planned =
+            PlannedTags { tags, plan, tag_list: None, newer_releases: BTreeMap::new(), failed_search: None };
+        planned.explain_unread_mark(fetched.mark);
+        planned.failed_search.take().map_or(Ok(planned), Err)
     }
 
     /// Fetches the images that these tags name. An image with several tags is fetched once.
@@ -241,6 +262,7 @@ impl PromotionRun<'_> {
         let context = &self.step_context();
         let repository = self.request.destination();
         let promoted_digest = promoted.digest;
+        let promoted_images = PlatformImages::of(&self.to_image(&promoted));
         let known_manifests = &HeldManifests::new(BTreeMap::from([(promoted_digest, Arc::new(promoted))]));
 
         let mut reads = Vec::new();
@@ -268,9 +290,20 @@ impl PromotionRun<'_> {
                 Ok::<_, Error>((manifest.digest, image))
             });
         }
-        let images = try_join_all(reads).await?.into_iter().collect();
 
-        Ok(FetchedTags { tags, images, tag_list: None })
+        // A rollback writes its marks before its tags, so the mark is read after them.
+        let may_move = |fetched: &FetchedTag| {
+            fetched.kind != TagKind::Immutable
+                && fetched.manifest.as_ref().is_none_or(|old| old.digest != promoted_digest)
+        };
+        let needs_mark = !self.request.allow_rollback && tags.iter().any(may_move);
+        let mark = OptionFuture::from(
+            needs_mark.then(|| context.registry.fetch_rollback_mark(repository, &promoted_images)),
+        );
+        let (images, mark) = join(try_join_all(reads), Box::pin(mark)).await;
+        let images = images?.into_iter().collect();
+
+        Ok(FetchedTags { tags, images, tag_list: None, mark: mark.unwrap_or(Ok(BoundTags::NONE)) })
     }
 
     /// Finds out which release each tag names, before it moves to the `promoted` release.
@@ -289,7 +322,12 @@ impl PromotionRun<'_> {
                 },
             };
 
-            let current = CurrentTag::new(tag.clone(), *kind, target);
+            let mark = match &fetched.mark {
+                Ok(bound) if bound.contains(tag) => MarkState::Marked,
+                Ok(_) => MarkState::Unmarked,
+                Err(_) => MarkState::Unreadable,
+            };
+            let current = CurrentTag { mark, ..CurrentTag::new(tag.clone(), *kind, target) };
             images.push(ImageUnderTag {
                 current,
                 manifest: manifest.clone(),

@@ -12,6 +12,7 @@
 //! | `followed_branch` | notices that the branch of a fetched policy has changed it |
 //! | `progress` | the state that outlasts an attempt, and a change of the policy |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
+//! | `marks` | the marks that a rollback writes |
 //! | `tag_state` | the state of one tag, from its planned step to its report |
 //! | `tag_transaction` | writes tags, reads them back, and restores them after a failure |
 //! | `taken_version` | a version tag that another release has, while votes are missing |
@@ -28,6 +29,7 @@ mod copy;
 mod current_tags;
 mod followed_branch;
 mod judge;
+mod marks;
 mod newer_release;
 mod other_versions;
 mod preview;
@@ -220,7 +222,8 @@ impl<'a> PromotionRun<'a> {
         let planned = PlannedPromotion::new(judged, tags, journal)?;
         self.confirm_policy().await?;
         let recorded = self.record_release(planned, journal).await?;
-        let written = self.write_tags(recorded, journal).await;
+        let marked = Box::pin(self.mark_left_releases(recorded)).await;
+        let written = self.write_tags(marked, journal).await;
         let confirmed = self.read_tags_back(written, journal).await?;
         Ok(self.finish_report(confirmed).await)
     }

@@ -16,6 +16,7 @@ use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::plan::newest_release::{
     MAX_RIVAL_TAGS, NewestRelease, NewestReleaseSearch, RivalImage, SearchRequest, SearchStep,
 };
+use quorate_verify::policy::plan::rollback_mark::PlatformImages;
 use quorate_verify::policy::{Approval, ReleaseExpectations, TagSearchScope, Verdict, VerdictPurpose};
 
 use super::{ApprovedImage, PromotionRun};
@@ -133,11 +134,17 @@ impl PromotionRun<'_> {
             return Ok(RivalImage::Known(image.digest));
         }
 
-        match self.read_unless_blocked(rival, || reader.fetch_rival_votes(image.clone())).await? {
-            Ok(votes) => reader.judge_rival(votes, self.version_tag_reader(), promoted).await,
-            // No tag can move to a blocked image.
-            Err(_) => Ok(RivalImage::Unapproved(image.digest)),
-        }
+        // No tag can move to a blocked image.
+        let Ok(votes) = self.read_unless_blocked(rival, || reader.fetch_rival_votes(image.clone())).await?
+        else {
+            return Ok(RivalImage::Unapproved(image.digest));
+        };
+        let judged = reader.judge_rival(votes, self.version_tag_reader(), promoted).await?;
+        let RivalImage::Release(_, CheckedRival { gathered, .. }) = &judged else { return Ok(judged) };
+
+        let images = PlatformImages::of(&gathered.candidate);
+        let mark = reader.context.registry.fetch_rollback_mark(reader.repository, &images).await?;
+        Ok(if mark.contains(reader.tag) { RivalImage::RolledBack(image.digest) } else { judged })
     }
 
     /// Judges the newest release for the tag. The quorum that the caller requires, and `max_age`, apply to every tag that

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::{Either, join, ready, select};
 use quorate_report::promote::{PromoteReport, PromotionRecordOutcome};
@@ -28,6 +29,8 @@ use crate::ops::withdraw::find_version_tags_of_images;
 pub(super) struct PlannedPromotion(PromotionState);
 /// A release that has its record and its entries in the release logs.
 pub(super) struct RecordedPromotion(PromotionState);
+/// A release whose rollback has its marks, as far as the registry allowed.
+pub(super) struct MarkedPromotion(PromotionState);
 /// A release whose tags were written, as far as the registry and interrupts allowed.
 pub(super) struct WrittenPromotion(PromotionState, TagWriteOutcome);
 /// A release whose tags name the planned images.
@@ -179,9 +182,19 @@ impl PromotionRun<'_> {
         state.continue_after(recorded).map(RecordedPromotion)
     }
 
-    pub(super) async fn write_tags(
+    pub(super) async fn mark_left_releases(
         &self,
         RecordedPromotion(mut state): RecordedPromotion,
+    ) -> MarkedPromotion {
+        let marks = self.write_marks(&state.release.image, &state.plan.writes);
+        let marks = self.request.interrupt.run_with_grace_period(Duration::ZERO, marks).await;
+        state.release.report.marks = marks.unwrap_or_default();
+        MarkedPromotion(state)
+    }
+
+    pub(super) async fn write_tags(
+        &self,
+        MarkedPromotion(mut state): MarkedPromotion,
         journal: &mut Journal,
     ) -> WrittenPromotion {
         let TagWritePlan { writes, checked_releases, .. } = &mut state.plan;

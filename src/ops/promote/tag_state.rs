@@ -11,6 +11,7 @@ use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::checked_release::CheckedRelease;
 use quorate_verify::policy::plan::moves::{CurrentTagTarget, TagMove};
+use quorate_verify::policy::plan::rollback_mark::MarkState;
 use quorate_verify::policy::plan::{CurrentTag, TagStep};
 use quorate_verify::policy::{Refusal, TagKind};
 
@@ -116,7 +117,12 @@ impl TagWrite {
             (TagStep::Skip(refusal), _) => write.state = TagWriteState::Skipped(refusal),
             (TagStep::Refuse(refusal), _) => write.state = TagWriteState::Refused(refusal),
             (TagStep::SearchIncomplete | TagStep::WriteNewer(..), _) => {
-                let detail = "it is not known whether a newer release should have it".to_owned();
+                let detail = match write.before.mark {
+                    MarkState::Unreadable => {
+                        "it is not known whether this release was rolled back".to_owned()
+                    }
+                    _ => "it is not known whether a newer release should have it".to_owned(),
+                };
                 write.state = TagWriteState::Skipped(Refusal { reason: Reason::TagUnsettled, detail });
             }
         }
@@ -160,6 +166,21 @@ impl TagWrite {
     /// The withdrawn image that the tag named before.
     pub(super) fn withdrawn_image(&self) -> Option<Digest> {
         if let CurrentTagTarget::Withdrawn { digest } = self.before.target { Some(digest) } else { None }
+    }
+
+    /// The release that the tag leaves.
+    pub(super) fn left(&self) -> &CurrentTagTarget {
+        &self.before.target
+    }
+
+    /// The newer image from which the tag is to move back.
+    pub(super) fn rolled_back_image(&self) -> Option<&RawManifest> {
+        self.old_manifest.as_deref().filter(|_| self.planned_move == TagMove::Rollback)
+    }
+
+    /// Whether the tag is to leave a newer release, or a withdrawn one, which has no position.
+    pub(super) fn may_go_back(&self) -> bool {
+        self.is_due() && (self.rolled_back_image().is_some() || self.withdrawn_image().is_some())
     }
 
     /// The rule that forbids the move.

@@ -96,8 +96,10 @@ impl PublishRun<'_> {
         let planned = loop {
             let planned = self.preview(&to_arguments(tags.clone())?).await;
             let is_left_out = |tag: &Tag| {
-                find_blocking_image(&planned, tag)
-                    .is_some_and(|image| self.publisher.can_leave_out(offer, tag, image))
+                let mut planned_tags = planned.iter().flat_map(|planned| &planned.tags);
+                planned_tags.any(|planned| planned.tag == *tag && planned.is_kept_by_mark())
+                    || find_blocking_image(&planned, tag)
+                        .is_some_and(|image| self.publisher.can_leave_out(offer, tag, image))
             };
             if !tags.iter().any(is_left_out) {
                 break planned?;
@@ -153,6 +155,9 @@ impl PublishRun<'_> {
         }
         if planned.tags.iter().any(stays_on_newer_release) {
             return Ok(OfferPlan::Skip(OfferSkipCause::NotNewer));
+        }
+        if planned.tags.iter().any(TagReport::is_kept_by_mark) {
+            return Ok(OfferPlan::Skip(OfferSkipCause::MayUndoRollback));
         }
         if !planned.outcome().is_success() {
             return Ok(OfferPlan::Refuse(Box::new(planned)));

@@ -25,7 +25,6 @@ type AlarmedTag<'a> = (&'a ReleaseRow, &'a RowTag);
 struct RemedyText<'a, 'r> {
     run: &'a StatusRun<'r>,
     status: &'a RepositoryStatus,
-    approved: &'a ApprovedReleases,
     /// The repository from which `publish` copies.
     build: Option<&'a Repository>,
     alarms: &'a [AlarmedTag<'a>],
@@ -60,6 +59,8 @@ impl StatusRun<'_> {
                 is_from_before_votes: stays_old(tag),
                 has_newer_alarm: row.tags.iter().any(|tag| tag.is_alarm() && !stays_old(tag)),
                 precedes_each_quorum: check.precedes_each_quorum(checks.clone()),
+                precedes_revoked_quorum: check.precedes_each_quorum(checks.clone())
+                    && checks.clone().any(CheckedTag::only_lacks_revoked_votes),
                 withdrawal: approved.find_safe_withdrawal(row),
                 is_public_copy: build.is_some(),
             };
@@ -73,7 +74,7 @@ impl StatusRun<'_> {
 
         let remedies = by_remedy.into_iter().filter_map(|((remedy, Reverse(rank), move_command), alarms)| {
             let (row, tag) = choose_example(remedy, &alarms)?;
-            let text = RemedyText { run: self, status, approved, build, alarms: &alarms, row, tag };
+            let text = RemedyText { run: self, status, build, alarms: &alarms, row, tag };
             Some(Remedy { rank, ..text.describe(remedy, move_command)? })
         });
         remedies.collect()
@@ -82,7 +83,7 @@ impl StatusRun<'_> {
 
 impl RemedyText<'_, '_> {
     fn describe(&self, remedy: AlarmRemedy, move_command: Option<String>) -> Option<Remedy> {
-        let Self { run, status, approved, row, .. } = *self;
+        let Self { run, status, row, .. } = *self;
         let tag = &self.tag.name;
         let subject = self.name_tags();
         let [has, points] = if self.alarms.len() == 1 { ["has", "points"] } else { ["have", "point"] };
@@ -148,7 +149,7 @@ impl RemedyText<'_, '_> {
                 (detail, format(verify()))
             }
             AlarmRemedy::CompleteWithdrawal(withdrawal) => {
-                let lead = format!("{subject} {points} to an image that is only withdrawn in part. Withdraw it by digest{}", approved.advise_preview(withdrawal));
+                let lead = format!("{subject} {points} to an image that is only withdrawn in part. Withdraw it by digest");
                 return Some(Remedy::withdrawal(&lead, withdrawal, &image, &run.user_options));
             }
             AlarmRemedy::LogRelease if run.context.policy.contracts_for(&status.repository).is_empty() => (

@@ -122,6 +122,7 @@ impl StatusRun<'_> {
         let mut untagged_versions = Vec::new();
         let mut command = None;
         let state = match (row.state, &row.promotion) {
+            (ReleaseState::RolledBack, _) => JobReleaseState::Released,
             (ReleaseState::Disputed, _) if row.release_tags().next().is_some() => {
                 JobReleaseState::DisputedRelease
             }
@@ -236,8 +237,8 @@ impl StatusRun<'_> {
         verify: &PrintedCommand,
     ) -> Vec<Remedy> {
         let (advice, giving_up) = if let Some(withdrawal) = approved.find_safe_withdrawal(row) {
-            let lead = format!("to give up this version, withdraw it{}", approved.advise_preview(withdrawal));
-            ("resolve the dissent", self.advise_withdrawal(&lead, repository, row, withdrawal))
+            let lead = "to give up this version, withdraw it";
+            ("resolve the dissent", self.advise_withdrawal(lead, repository, row, withdrawal))
         } else {
             let version_tag = row.tags.iter().find(|tag| tag.is_version_tag() && tag.refusal.is_some());
             let removal = version_tag.map(|tag| {

@@ -20,7 +20,7 @@ use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind
 
 use super::tags::{ListedTag, TaggedImage};
 use super::{StatusRun, read_concurrently};
-use crate::ops::promote::{PromoteArguments, preview_promotion};
+use crate::ops::promote::PromoteArguments;
 
 /// The releases that the tags of an image name.
 #[derive(Default)]
@@ -151,6 +151,8 @@ impl StatusRun<'_> {
             last_verdict = verdicts.into_iter().next();
         }
 
+        found.return_tags_to_own_release(image);
+
         if let Some(verdict) = last_verdict.filter(|_| !found.has_votes) {
             for tag in other_tags {
                 found.add_tag(policy, tag, None, &verdict, &[]);
@@ -219,15 +221,16 @@ impl StatusRun<'_> {
             let arguments = PromoteArguments::new(repository.at_tag(tag.name.clone()));
             let (arguments, report) = Box::pin(self.preview_all_versions(arguments)).await?;
 
-            let mut verdicts = vec![report.verdict.clone()];
-            if let Some(context) = &self.new_context {
-                verdicts.push(preview_promotion(&context.with_own_memory(), &arguments).await?.verdict);
+            // A preview judges as `verify` does, and not by the quorum of a lower environment.
+            let mut verdicts = Vec::new();
+            for context in self.contexts().filter(|_| self.new_context.is_some()) {
+                verdicts.push(verify_candidate(context, repository, image.digest, &tag.name).await?);
             }
 
             let mut verdict = report.verdict.clone();
             if verdict.group.is_none() && !found.releases.is_empty() {
                 // The votes of an earlier release can be too old for a promotion. Its candidate does not wait for new ones.
-                let checked = self.verify_candidate(repository, image.digest, &tag.name).await?;
+                let checked = verify_candidate(&self.context, repository, image.digest, &tag.name).await?;
                 if found.releases.iter().any(|release| release.covers(&checked)) {
                     verdict = checked;
                 }
@@ -249,18 +252,18 @@ impl StatusRun<'_> {
         Box::pin(self.separate_deleted_versions(repository, &mut found.releases)).await?;
         Ok(found)
     }
+}
 
-    /// The verdict of a check on the release that a candidate tag names.
-    async fn verify_candidate(
-        &self,
-        repository: &Repository,
-        digest: Digest,
-        tag: &Tag,
-    ) -> Result<Verdict, Error> {
-        let hints = CommitHints { source_tag: Some(tag.clone()), ..CommitHints::default() };
-        let context = self.context.with_own_memory().with_commit_hints(&hints);
-        Ok(verify_tag(&context, repository, digest, None).await?.verdict)
-    }
+/// The verdict of a check on the release that a candidate tag names.
+async fn verify_candidate(
+    context: &JudgingContext<'_>,
+    repository: &Repository,
+    digest: Digest,
+    tag: &Tag,
+) -> Result<Verdict, Error> {
+    let hints = CommitHints { source_tag: Some(tag.clone()), ..CommitHints::default() };
+    let context = context.with_own_memory().with_commit_hints(&hints);
+    Ok(verify_tag(&context, repository, digest, None).await?.verdict)
 }
 
 /// The result of `verify` for an image under a release tag. Without a tag, the release logs are not checked.
@@ -349,6 +352,30 @@ impl ImageReleases {
         let row_tag = RowTag::new(tag.name.clone(), tag.kind, RefusalSummary::of(verdict));
         release.tags.push(RowTag { version: find_version_of_tag(policy, tag, verdict), check, ..row_tag });
         Some(release)
+    }
+
+    /// The refusal of a tag such as `1.7` can rest on the votes for 1.8.0, if that shares some images. The tag still belongs to
+    /// the release whose version tag is of its line.
+    fn return_tags_to_own_release(&mut self, image: &TaggedImage) {
+        for line in image.tags.iter().filter(|tag| tag.kind.is_some_and(|kind| kind != TagKind::Immutable)) {
+            let is_of_line = |version: &ReleaseVersion| {
+                line.version.as_ref().is_some_and(|own| own.equals_or_is_line_of(version))
+            };
+            let is_refused_line = |tag: &RowTag| tag.name == line.name && tag.refusal.is_some();
+            let has_version_tag = |release: &FoundRelease| {
+                release
+                    .tags
+                    .iter()
+                    .any(|tag| tag.is_version_tag() && tag.version.as_ref().is_some_and(is_of_line))
+            };
+
+            let Some(own) = self.releases.iter().position(has_version_tag) else { continue };
+            let others = self.releases.iter_mut().filter(|release| !has_version_tag(release));
+            let misplaced: Vec<_> =
+                others.flat_map(|release| release.tags.extract_if(.., |tag| is_refused_line(tag))).collect();
+            self.releases[own].tags.extend(misplaced);
+        }
+        self.releases.retain(|release| !release.tags.is_empty());
     }
 
     /// A plan also reads the releases that its tags leave. If only reserved pulls are left for that, a released image

@@ -53,7 +53,7 @@ pub(crate) use self::state::ends_soon;
 use quorate_judge::context::JudgingContext;
 
 use self::tags::{RepositoryTags, TaggedImage};
-use crate::ops::builder_reports::read_builder_reports;
+use crate::ops::builder_reports::{read_builder_reports, read_reports_on_release};
 use crate::ops::promote::PromotionAdvisor;
 
 /// Enough to read the releases that are shown by default, and some candidates, in one round.
@@ -145,6 +145,14 @@ impl<'a> StatusRun<'a> {
 
     async fn add_builder_reports(&self, RepositoryStatus { repository, rows, .. }: &mut RepositoryStatus) {
         let repository = &*repository;
+        // While the quorum is 1, only the newest release shows whether a new builder works.
+        if let Some(row) = rows.iter_mut().find(|row| row.state == ReleaseState::Released)
+            && let Some(release) = row.commit.as_ref().zip(row.git_ref.as_deref())
+        {
+            row.builder_reports =
+                read_reports_on_release(&self.context, repository, release, &row.votes).await;
+        }
+
         let waiting = rows.iter_mut().filter(|row| row.state == ReleaseState::Waiting);
         let reads = waiting.map(async |row| {
             if let Some(outlook) = &row.outlook {

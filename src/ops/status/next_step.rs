@@ -65,7 +65,7 @@ impl StatusRun<'_> {
         let undecided_version = behind.filter_map(|row| row.version.as_ref()).max();
 
         let is_released = |row: &ReleaseRow| {
-            row.state == ReleaseState::Released
+            matches!(row.state, ReleaseState::Released | ReleaseState::RolledBack)
                 || has_lost_votes_by_revocation(row)
                 || row.commit_released_as.is_some() && row.has_approved_tag()
         };
@@ -228,7 +228,9 @@ impl StatusRun<'_> {
         for row in &status.rows {
             let behind = row.list_tags_behind();
             // The plans of the rows ignore git. So with the scheduled job, only its tasks advise a promotion.
-            if let Some(task) = &row.job {
+            if row.state == ReleaseState::RolledBack {
+                remedies.extend(self.demand_withdrawal(&status.repository, row, approved));
+            } else if let Some(task) = &row.job {
                 remedies.extend(task.remedies.iter().cloned());
             } else if !behind.is_empty() {
                 let command =
@@ -243,6 +245,25 @@ impl StatusRun<'_> {
         remedies.retain(|remedy| for_alarms.iter().all(|for_alarm| for_alarm.command != remedy.command));
         remedies.extend(for_alarms);
         remedies
+    }
+
+    /// No check reads a mark. So with a release log, `verify` refuses the tags that were rolled back.
+    fn demand_withdrawal(
+        &self,
+        repository: &Repository,
+        row: &ReleaseRow,
+        approved: &ApprovedReleases,
+    ) -> Option<Remedy> {
+        self.context.policy.release_logs_for(repository).first()?;
+
+        let tags = row.promotion.as_ref()?.list_rolled_back_tags();
+        let withdrawal = approved.find_withdrawal_after_rollback(row, &tags)?;
+        let name = name_release(row);
+        let lead = format!(
+            "the release log has {name}, so `verify` refuses {} until you withdraw it",
+            format_tag_list(&tags)
+        );
+        self.advise_withdrawal(&lead, repository, row, withdrawal)
     }
 
     /// The two ways to end the state in which `tags` are behind a released version.
@@ -262,8 +283,7 @@ impl StatusRun<'_> {
         );
         let completion = completing_command.map(|command| Remedy::new(detail, command.to_string()));
         let withdrawal = withdrawal.and_then(|withdrawal| {
-            let preview = approved.advise_preview(withdrawal);
-            let lead = format!("if you have rolled back {tags}, withdraw {}{preview}", name_release(row));
+            let lead = format!("if you have rolled back {tags}, withdraw {}", name_release(row));
             self.advise_withdrawal(&lead, repository, row, withdrawal)
         });
         completion.into_iter().chain(withdrawal).collect()
@@ -290,7 +310,6 @@ pub(super) struct ApprovedReleases {
     releases: Vec<(Digest, Option<CommitHash>, ReleaseImages)>,
     /// The commit and the images of the platforms under each tag of these releases.
     builds_by_tag: BTreeMap<Tag, (Option<CommitHash>, Vec<Digest>)>,
-    has_unread_releases: bool,
 }
 
 impl ApprovedReleases {
@@ -306,11 +325,7 @@ impl ApprovedReleases {
             .collect();
         let releases =
             approved.filter_map(|row| Some((row.digest?, row.commit.clone(), row.images.clone()?)));
-        Self {
-            releases: releases.collect(),
-            builds_by_tag,
-            has_unread_releases: status.left_out.releases > 0,
-        }
+        Self { releases: releases.collect(), builds_by_tag }
     }
 
     /// The withdrawal of a refused release.
@@ -329,15 +344,6 @@ impl ApprovedReleases {
         let others = (self.releases.iter())
             .filter(|(digest, commit, _)| Some(*digest) != row.digest && *commit != row.commit);
         row.images.as_ref()?.find_safe_withdrawal(others.map(|(_, _, images)| images))
-    }
-
-    /// The end of a sentence that advises this withdrawal. It is empty if no unread release can be affected.
-    pub(super) fn advise_preview(&self, withdrawal: SafeWithdrawal) -> &'static str {
-        if self.has_unread_releases && withdrawal == SafeWithdrawal::Images {
-            ". Older releases may share its images, so preview the change with `status --all --new-policy`"
-        } else {
-            ""
-        }
     }
 }
 

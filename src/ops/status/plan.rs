@@ -52,7 +52,7 @@ impl StatusRun<'_> {
             rollback_command: None,
         };
 
-        if promotion.log_refusal.is_some() {
+        if promotion.log_refusal.is_some() || !promotion.list_rolled_back_tags().is_empty() {
             return Some(Ok(promotion));
         }
 

@@ -60,7 +60,7 @@ fn to_row(
         state = ReleaseState::Unreadable;
     }
     let refusal = match (state, &promotion) {
-        (ReleaseState::Ready, _) => None,
+        (ReleaseState::Ready | ReleaseState::RolledBack, _) => None,
         (ReleaseState::Refused, Some(promotion)) if promotion.is_refused => {
             Some(promotion.summarize_refusal())
         }
@@ -77,6 +77,7 @@ fn to_row(
         ending_waiver: find_ending_waiver(&verdict, policy),
         needed_votes: describe_needed_votes(&verdict),
         images: Some(verdict.images),
+        git_ref: verdict.git_ref,
         version: verdict.version,
         environment: verdict.environment,
         votes: verdict.platforms,
@@ -113,6 +114,10 @@ fn find_state(verdict: &Verdict, tags: &[RowTag], promotion: Option<&Promotion>)
         VerdictOutcome::Refused if verdict.is_withdrawal_disputed => return ReleaseState::Disputed,
         VerdictOutcome::Refused if verdict.is_withdrawn() => return ReleaseState::Withdrawn,
         VerdictOutcome::Refused => return ReleaseState::Refused,
+    }
+
+    if promotion.is_some_and(|promotion| !promotion.list_rolled_back_tags().is_empty()) {
+        return ReleaseState::RolledBack;
     }
 
     let is_finished = |tag: &RowTag| tag.kind == Some(TagKind::Immutable) || !wants_to_write;

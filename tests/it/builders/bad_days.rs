@@ -213,11 +213,11 @@ fn roll_back_a_broken_release(project: &mut Project) {
     let tip = project.run("quorate rollback").exits(2).stderr;
     let rollback = &tip[tip.find("quorate promote").unwrap()..];
     let rollback = rollback.split(['\n', '`']).next().unwrap();
-    project.run(&rollback.replace("IMAGE:VERSION", "ghcr.io/acme/app:1.1.1")).exits(0);
+    project.run(&rollback.replace("VERSION", "1.1.1")).exits(0);
 
-    let status = project.run("quorate status").exits(0);
-    let advice = format!("{}{}", status.stdout, status.stderr);
-    project.run(&format!("{} >> quorate.toml", find_line(&advice, "quorate policy withdraw"))).exits(0);
+    let status = project.run("quorate status").exits(0).stdout;
+    assert!(status.contains("rolled back"), "{status}");
+    project.run("quorate policy withdraw 1.1.2").exits(0);
 
     project.run("quorate verify ghcr.io/acme/app:1.1.2 --policy quorate.toml").exits(1).notes("withdrawn");
     project.assert_clean("1.1.1", &["latest", "1", "1.1"]);

@@ -161,7 +161,8 @@ fn a_workflow_only_becomes_a_builder_of_a_policy_with_sources() {
     let checkout = project_with_keys(&[]);
     let policy = checkout.run(&NEW_POLICY).exits(0).stdout;
     let add = |options: &[&str]| {
-        checkout.run(&[&["policy", "add-builder", "other", "--operator", "Other"], options].concat())
+        checkout
+            .run(&[&["policy", "add-builder", "other", "--operator", "Other", "--dry-run"], options].concat())
     };
     let workflow = ["--issuer", "https://token.actions.githubusercontent.com", "--san", SHARED];
 

@@ -419,10 +419,9 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
     assert_eq!(env.tag_digest("latest"), Some(next));
     let withdrawn = format!("{repository}:1.7.0");
     let lines = env.quorate(&["policy", "withdraw", &withdrawn]).exits(0).stdout;
-    assert!(lines.starts_with("# 1.7.0\n"), "{lines}");
+    assert!(lines.contains(":1.7.0\n[[image.withdrawn]]"), "{lines}");
     let inspected = env.quorate(&["inspect", &withdrawn, "-o", "json"]).exits(0).json();
     assert_eq!(inspected["root"]["manifests"][0]["evidence"][0]["statement"]["ref"], "refs/tags/v1.7.0");
-    env.append_to_policy(&lines);
     env.quorate(&["verify", &withdrawn]).exits(1);
     let notes = env.quorate(&["promote", &format!("{repository}:1.5.0")]).exits(0).stderr;
     assert!(notes.contains("withdrawn release, and `verify` refuses them: `1.7`, `1.7.0`\n"), "{notes}");

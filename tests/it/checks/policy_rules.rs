@@ -588,8 +588,8 @@ fn one_command_adds_a_builder() {
     let policy = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     assert_eq!(policy["builders"][3]["operator"], "Next \"door\"");
     // A builder that the policy would refuse is not printed.
-    let again = env.quorate(&add).exits(2).fails_with("this builder cannot be added");
-    assert_eq!(again.stdout, "");
+    let again = env.quorate(&add.map(|word| if word == "attic" { "loft" } else { word })).exits(2);
+    assert_eq!(again.fails_with("nothing was changed").stdout, "");
 }
 
 #[test]

@@ -233,7 +233,7 @@ fn after_a_revocation_only_a_newer_candidate_is_awaited() {
     project
         .run("status --policy before.toml --new-policy quorate.toml")
         .exits(1)
-        .notes("push the revocation and roll it out now");
+        .notes("merge the revocation and roll it out now");
     assert_eq!(next(), Value::Null);
 
     let newer = env.candidate_with_one_vote("refs/tags/v1.2.0", "3");

@@ -5,6 +5,7 @@ use quorate_bed::StoreKind;
 use super::faults::{Failure, Fault, Requests, Trigger};
 use super::fixtures::Fixtures;
 use super::generator::publisher::list_steps_with_chosen_names;
+use super::generator::rollbacks::list_steps_around_rollback;
 use super::git::{Commit, GitRef};
 use super::model::TagRules;
 use super::player::play_history;
@@ -71,7 +72,7 @@ fn a_program_that_moves_tags_back_is_found() {
     assert!(play_history(&fixtures, &history).breaks(Promise::OnlyAllowedMoves));
 }
 
-/// The fix is refused, and the promotion in its hint works.
+/// A clean-up has deleted the mark. The fix is refused, and the promotion in its hint works.
 #[test]
 fn a_fix_after_a_rollback_leaves_the_tags_alone() {
     let [good, broken, fix] = [(0, "1.4.2", 'A'), (1, "1.5.0", 'B'), (2, "1.4.3", 'C')]
@@ -79,8 +80,9 @@ fn a_fix_after_a_rollback_leaves_the_tags_alone() {
     let release = |build| run_jobs(build, [vote_by(0, build), promote_candidate(build)]);
     let options = [PromoteOption::AllowRollback].into();
     let rollback = Step::new(good, Action::Promote(Promotion { options, ..Promotion::of_candidate(good) }));
+    let clean_up = Step::new(good, Action::EditRegistry(RegistryEdit::DeleteMarks));
 
-    let steps = [release(good), release(broken), vec![rollback], release(fix)].concat();
+    let steps = [release(good), release(broken), vec![rollback, clean_up], release(fix)].concat();
     let playback = play_history(&Fixtures::new(), &History { setup: simple_setup(), steps });
     let transcript = playback.transcript.join("\n");
     assert_eq!(playback.violations, [], "{transcript}");
@@ -791,4 +793,13 @@ fn a_program_that_keeps_its_first_policy_is_found() {
     fixtures.variables.push(("QUORATE_FETCH_POLICY", "false"));
     let playback = play_history(&fixtures, &history);
     assert!(!playback.violations.is_empty(), "{}", playback.transcript.join("\n"));
+}
+
+#[test]
+fn a_rollback_lasts_until_its_mark_ends_or_is_lost() {
+    let history = History { setup: simple_setup(), steps: list_steps_around_rollback() };
+    let playback = play_history(&Fixtures::new(), &history);
+    let transcript = playback.transcript.join("\n");
+    let refused_job = "promote acme/app:git-c800000\n    # exit code 1\n";
+    assert!(playback.violations.is_empty() && transcript.matches(refused_job).count() == 1, "{transcript}");
 }

@@ -322,6 +322,8 @@ pub enum RegistryEdit {
     DeleteIndex,
     /// Delete the votes and dissents of a builder about the candidate.
     DeleteVotes(&'static str),
+    /// A clean-up that knows no marks of rollbacks deletes them.
+    DeleteMarks,
     /// Copy a tag to the mirror, without the votes.
     CopyToMirror(String),
     /// Let the cached lists of referrers expire.

@@ -11,9 +11,12 @@ fn each_duration_accepts_seconds_and_minutes() {
     let mut checked = BTreeSet::new();
     for command in all_commands() {
         let help = help(&command);
-        // These two options are points in time. Each other option must call its value a duration, to be checked below.
+        // These options are points in time. Each other option must call its value a duration, to be checked below.
         assert_eq!(help.matches("<SECONDS>").count(), help.matches("--commit-time <SECONDS>").count());
-        assert_eq!(help.matches("<TIME>").count(), help.matches("--built-at <TIME>").count());
+        assert_eq!(
+            help.matches("<TIME>").count(),
+            help.matches("--built-at <TIME>").chain(help.matches("--stolen-since <TIME>")).count()
+        );
 
         let help = help.replace("--since <WHEN>", "--since <DURATION>");
         for option in help.lines().filter_map(|line| line.trim().strip_suffix(" <DURATION>")) {

@@ -131,22 +131,6 @@ fn assemble_with_sources_follows_the_policy_of_the_folder() {
 }
 
 #[test]
-fn a_withdrawal_warns_if_the_policy_has_several_images() {
-    let env = TestEnv::start();
-    let release = env.assemble_candidate("git-1", "1");
-    let withdraw = || env.quorate(&["policy", "withdraw", &release.reference]).exits(0);
-    assert!(!withdraw().stderr.contains("warning"));
-
-    let policy = env.read_policy();
-    let other = "[[image]]\nrepository = \"ghcr.io/acme/other\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
-    env.write_policy(format!("{policy}\n{other}"));
-    let withdrawal = withdraw().notes("has several images").stdout;
-
-    env.write_policy(format!("{policy}\n{other}{withdrawal}"));
-    env.quorate(&["verify", &release.reference]).exits(1).fails_with("withdrawn");
-}
-
-#[test]
 fn equal_images_with_different_nar_hashes_get_the_line_for_the_policy() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");

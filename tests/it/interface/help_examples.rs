@@ -67,7 +67,8 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
         "git init -q -b main ../forge; cp quorate.toml ../forge; git remote add origin ../forge
         git -C ../forge add .; git -C ../forge -c user.name=a -c user.email=a@r.example commit -qm policy",
     );
-    run_examples(&user, "promote", &[("30m", "1m")]);
+    // Only a line with `APP` gets the options for the registry.
+    run_examples(&user, "promote", &[("30m", "1m"), ("promote 1.4.2", "promote 1.4.2 # APP")]);
 
     let digest = prepare("quorate resolve APP:1.4.2");
     run_examples(&user, "resolve", &[]);
@@ -103,7 +104,15 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
     write_oci_layout(&user.env.path("app/rebuilt"), &blobs, quorate_bed::image::MANIFEST, &image.manifest);
     prepare("cp result one.tar; cp result two.tar");
     run_examples(&user, "compare", &[]);
-    run_examples(&user, "policy withdraw", &[]);
+    run_examples(&user, "policy withdraw", &[("1.5.0", "1.4.2"), ("-1234", "-1234 # APP")]);
+    prepare("quorate key generate ../garnix-2.key; cp ../garnix-2.key.pub .");
+    for command in ["policy add-platform", "policy replace-key", "policy revoke"] {
+        run_examples(
+            &user,
+            command,
+            &[("quorate policy", ": APP; quorate policy"), ("2026-12-28", "2025-12-28")],
+        );
+    }
     run_examples(&user, "explain", &[]);
 
     let strict = concat!(env!("CARGO_MANIFEST_DIR"), "/policies/strict.toml");

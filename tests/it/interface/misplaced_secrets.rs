@@ -12,7 +12,7 @@ use super::help_pages::{all_commands, complete_help};
 const TOKEN: &str = "canary-of-a-login";
 
 /// What each command needs to get past its parser. `IMAGE` is approved, and `ABSENT` does not exist.
-const USUAL_ARGUMENTS: [(&str, &str); 32] = [
+const USUAL_ARGUMENTS: [(&str, &str); 35] = [
     ("anchor key", "REPOSITORY log.key"),
     ("anchor proof", "IMAGE"),
     ("anchor renew", "--key=github.key"),
@@ -34,8 +34,11 @@ const USUAL_ARGUMENTS: [(&str, &str); 32] = [
     ("node verify", "ABSENT --settings=. --keep=kept --log=absent.socket"),
     ("pack", "IMAGE"),
     ("policy add-builder", "spare --operator=Spare --public-key=github.key.pub"),
+    ("policy add-platform", "riscv64 --dry-run"),
     ("policy new", "REPOSITORY --public-key=github.key.pub"),
-    ("policy withdraw", "IMAGE"),
+    ("policy replace-key", "garnix --public-key=github.key.pub --dry-run"),
+    ("policy revoke", "garnix --stolen-since=always --dry-run"),
+    ("policy withdraw", "IMAGE --dry-run"),
     ("predicate", "--commit=COMMIT --sequence=1 --nar-hash=NAR_HASH --platform=amd64"),
     ("promote", "IMAGE"),
     ("publish", "REPOSITORY --to=REPOSITORY-public --source=."),

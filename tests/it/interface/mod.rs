@@ -16,6 +16,7 @@ mod man_pages;
 mod misplaced_secrets;
 mod new_user;
 mod open_files;
+mod policy_edits;
 mod printed_commands;
 mod private_keys;
 mod quiet;

@@ -123,11 +123,13 @@ fn no_hint_puts_a_private_key_into_the_checkout() {
 fn a_builder_that_cannot_be_added_leaves_the_policy_alone() {
     let user = NewUser::start();
     let add = "quorate policy add-builder ci --operator Acme --public-key ../github.key.pub";
-    user.run(add).exits(2).notes("quorate policy new");
+    user.run(add).exits(0).notes("add these lines to your policy");
+    user.run(&format!("{add} --policy other.toml")).exits(2).notes("quorate policy new");
 
     user.create_policy();
-    let refused = user.run(add).exits(2).notes("this builder cannot be added");
-    assert!(!refused.stderr.contains("policy new"), "{}", refused.stderr);
+    let before = std::fs::read(user.env.path("app/quorate.toml")).unwrap();
+    user.run(add).exits(2).notes("nothing was changed");
+    assert_eq!(std::fs::read(user.env.path("app/quorate.toml")).unwrap(), before);
 }
 
 #[test]
@@ -151,9 +153,9 @@ fn the_commands_of_status_lead_through_a_release_a_rollback_and_a_dissent() {
     user.build_version("1.4.3");
     user.assemble_and_vote("1.4.3", &["ci", "home"]);
     user.run(&user.ask_status().remove(0)).exits(0);
-    user.run("quorate promote APP:1.4.2 --tag latest --allow-rollback").exits(0);
+    user.env.move_tag_by_hand("latest", "1.4.2");
     let [complete, withdraw] = user.ask_status().try_into().unwrap();
-    assert!(user.run(&withdraw).exits(0).stdout.contains("[[image.withdrawn]]"));
+    assert!(user.run(&format!("{withdraw} --dry-run")).exits(0).stdout.contains("[[image.withdrawn]]"));
     user.run(&complete).exits(0);
     assert_eq!(user.env.tag_digest("latest"), user.env.tag_digest("1.4.3"));
 
@@ -345,15 +347,16 @@ fn the_hints_lead_from_a_stolen_key_to_a_clean_status() {
     user.run("quorate promote APP:git-v1.4.3\nquorate key generate ../new.key").exits(0);
 
     let tip = user.run("quorate key revoke").exits(2).stderr;
-    let line = tip.lines().find_map(|line| line.strip_prefix("  tip: keys")).unwrap();
-    let policy = std::fs::read_to_string(user.env.path("app/quorate.toml")).unwrap();
-    let (before, rest) = policy.split_once("\nkey = ").unwrap();
-    let (pem_key, after) = rest.split_once("\n\n").unwrap();
-    assert!(pem_key.contains("-----BEGIN"), "{policy}");
-    let new_key = std::fs::read_to_string(user.env.path("new.key.pub")).unwrap();
-    let (start, end) = line.split_once("NEW").unwrap();
-    let line = format!("{}{new_key}{end}", start.replace("OLD", pem_key));
-    user.env.write("revoked.toml", format!("{before}\nkeys{line}\n{after}"));
+    let revoke = tip
+        .lines()
+        .find_map(|line| Some(line.split_once("a key, use: ")?.1))
+        .unwrap()
+        .replace("BUILDER", "ci");
+    let replace = "quorate policy replace-key ci --public-key ../new.key.pub --stolen-since always";
+    user.run("cp quorate.toml ../revoked.toml").exits(0);
+    for edit in [&revoke, replace] {
+        user.run(&format!("{edit} --policy ../revoked.toml # APP")).exits(0);
+    }
 
     // The checkout of the release has the old policy, which lacks the new key.
     let with_policy = "--policy ../revoked.toml";

@@ -81,11 +81,8 @@ fn a_rollback_that_will_not_last_gets_a_warning() {
     let env = TestEnv::start().with_rules("tag = [{ name = 'latest', rule = 'newest' }]");
     let old = env.release_version("1.0.0", "10");
     env.release_version("1.1.0", "20");
-    check_quiet_run(
-        &env,
-        &format!("promote {} --allow-rollback", old.reference),
-        "To make the rollback last",
-    );
+    env.bed.registry.add_fault(quorate_bed::Fault::status(400).path(".rollback-"));
+    check_quiet_run(&env, &format!("promote {} --allow-rollback", old.reference), "Only a withdrawal");
 }
 
 #[test]

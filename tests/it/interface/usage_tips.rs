@@ -8,8 +8,8 @@ fn a_task_that_is_no_command_names_its_command() {
     for (task, command) in [
         ("vote", "quorate attest IMAGE"),
         ("sign", "quorate attest IMAGE"),
-        ("rollback", "quorate promote IMAGE:VERSION --allow-rollback"),
-        ("withdraw", "quorate policy withdraw IMAGE"),
+        ("rollback", "quorate promote VERSION --allow-rollback"),
+        ("withdraw", "quorate policy withdraw VERSION"),
     ] {
         env.quorate(&[task]).exits(2).notes(command);
         env.quorate(&["-q", task, "registry.example/app:1"]).exits(2).notes(command);
@@ -18,7 +18,7 @@ fn a_task_that_is_no_command_names_its_command() {
 
     let in_group = env.quorate(&["key", "create"]).exits(2).stderr;
     assert!(!in_group.contains("assemble"), "{in_group}");
-    assert!(env.quorate(&["key", "--help"]).exits(0).stdout.contains("revoked = "));
+    assert!(env.quorate(&["key", "--help"]).exits(0).stdout.contains("quorate policy revoke"));
 }
 
 #[test]

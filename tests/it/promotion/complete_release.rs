@@ -335,6 +335,7 @@ hint: release under a new version. To return to the released image, promote its 
     let back = promote(&first, &["--tag", "latest", "--allow-rollback"]).exits(0).json();
     assert_eq!(back["tags"][0]["allowed"], "rollback");
     assert_eq!(env.tag_digest("latest").as_deref(), Some(first.digest.as_str()));
+    env.end_rollback_marks();
     let recorded = env.quorate(&["promote", &second.reference, "--tag", "latest", "-o", "json"]).exits(0);
     assert!(recorded.json()["tags"][0]["allowed"].is_null(), "moving forward needs no option");
 

@@ -14,6 +14,7 @@ mod hints;
 mod interrupt;
 mod journal;
 mod latest_tag;
+mod marks;
 mod mixed_votes;
 
 mod policy_ref;
@@ -31,5 +32,6 @@ mod same_image;
 mod steps;
 mod tag_roles;
 mod tags;
+mod version_search;
 mod versions;
 mod vote_advice;

@@ -292,7 +292,7 @@ fn a_failed_write_is_not_repeated_over_the_write_of_another_client() {
     let fail = || Fault::status(503).method("PUT").path("/manifests/latest").times(1);
     env.bed.registry.add_fault(fail());
     promote_traced(&env, &second, &["--tag", "latest"]).exits(0);
-    promote_traced(&env, &first, &["--tag", "latest", "--allow-rollback"]).exits(0);
+    env.move_tag_by_hand("latest", &first.digest);
 
     env.bed.registry.clear_requests();
     env.bed.registry.add_fault(fail());

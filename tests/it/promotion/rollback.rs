@@ -1,4 +1,4 @@
-//! A fix after a rollback: no tag goes from an approved release to one that the request does not name.
+//! A fix after a rollback without a mark: no tag goes from an approved release to one that the request does not name.
 
 use std::process::Stdio;
 
@@ -14,6 +14,7 @@ fn start_after_rollback() -> (TestEnv, [Release; 3]) {
     let good = env.release_version("1.4.3", "10");
     let broken = env.release_version("1.5.0", "20");
     env.promote(&good, &["--allow-rollback"]).exits(0);
+    env.end_rollback_marks();
 
     let fix = env.approved_version("1.4.4", "30");
     (env, [good, broken, fix])
@@ -47,7 +48,7 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 note: using the policy `quorate.toml`
 error: no tag moved, because `1` cannot move (tag-behind)
 
-hint: if `1.5.0` is broken, add the output of this command to the policy, and promote again (if the policy is already changed, push and fetch it):
+hint: if `1.5.0` is broken, withdraw it, merge that change, and promote again (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 if `1.5.0` is good, promote it first:
 quorate promote server1.example/acme/app:1.5.0 --tag 1 --tag latest
@@ -57,7 +58,7 @@ to release now, and leave the other tags where they are, use:
 
 "#]]);
 
-    env.add_rules(&run_printed(&env, &refused, "quorate policy withdraw").stdout);
+    run_printed(&env, &refused, "quorate policy withdraw");
     env.promote(&fix, &[]).exits(0);
     assert_eq!(env.tag_digest("latest"), Some(fix.digest));
 }

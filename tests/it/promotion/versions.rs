@@ -3,7 +3,7 @@
 use quorate_support::{TestEnv, describe_cell};
 use snapbox::str;
 
-use super::steps::{LINE_RULES, follow_hint, preview_and_promote, promote_without_effect, tag_result};
+use super::steps::{LINE_RULES, preview_and_promote, promote_without_effect, tag_result};
 
 #[test]
 fn a_moved_candidate_tag_releases_no_other_version() {
@@ -201,7 +201,7 @@ fn a_version_followed_by_other_text_keeps_the_tags_that_it_can_get() {
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "most lines are snapshots")]
-fn a_rollback_prints_the_withdrawal_that_makes_it_last() {
+fn an_older_release_prints_the_rollback_that_moves_its_tags() {
     let env = TestEnv::start().with_rules(LINE_RULES);
     let good = env.approved_version("1.4.3", "10");
     env.promote(&good, &[]).exits(0);
@@ -247,7 +247,7 @@ note: using the policy `quorate.toml`
 
 "#]]);
 
-    promote_without_effect(&env, &good, &[]).shows(str![[r#"
+    env.quorate(&["promote", "1.4.3"]).shows(str![[r#"
 --- stdout
 ✓ already promoted  server1.example/acme/app
   version 1.4.3, commit 4a44dc153642, sequence 10
@@ -262,7 +262,8 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 = 1.4.3   already names this release
 = latest  stays on 1.5.0, which is newer
 --- stderr
-note: using the policy `quorate.toml`
+note: no tag moved, because a newer release has them. To roll back to this one, add `--allow-rollback`:
+quorate promote 1.4.3 --allow-rollback
 --- exit code 0
 
 "#]]);
@@ -284,12 +285,11 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.5.0 → 1.4.3 (`--allow-rollback`)
 --- stderr
 note: using the policy `quorate.toml`
-warning: a repeated job of a newer release moves `1`, `latest` again, and the job of a fix for this release fails. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
-quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+note: the rollback would mark 1 newer release, to which no moving tag returns. Checks approve a marked release until you withdraw it
 --- exit code 0
 
 "#]]);
-    let rollback = real.shows(str![[r#"
+    real.shows(str![[r#"
 --- stdout
 ✓ promoted  server1.example/acme/app
   version 1.4.3, commit 4a44dc153642, sequence 10
@@ -305,15 +305,13 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.5.0 → 1.4.3 (`--allow-rollback`)
 --- stderr
 note: using the policy `quorate.toml`
-warning: a repeated job of a newer release moves `1`, `latest` again, and the job of a fix for this release fails. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
-quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+note: the rollback has marked 1 newer release, to which no moving tag returns. Checks approve a marked release until you withdraw it
 --- exit code 0
 
 "#]]);
 
     let fix = env.approved_version("1.4.4", "30");
-    let withdrawal = follow_hint(&env, &rollback).exits(0).stdout;
-    env.add_rules(&withdrawal);
+    env.withdraw(&broken);
     env.move_tag_by_hand("1", &broken.digest);
     env.move_tag_by_hand("latest", &broken.digest);
     let [dry, real] = preview_and_promote(&env, &fix, &[]);

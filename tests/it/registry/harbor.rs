@@ -246,8 +246,6 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.1.0 → 1.0.0 (`--allow-rollback`)
 --- stderr
 warning: the tags are written, but the registry still blocks their image: GET http://server1.example/v2/acme/app/manifests/sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb: the registry refused the request: 412 (PROJECTPOLICYVIOLATION: current image with "Pending" status of vulnerability scanning cannot be pulled)
-warning: a repeated job of a newer release moves `latest` again, and the job of a fix for this release fails. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
-quorate policy withdraw server1.example/acme/app@sha256:cccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccc
 --- exit code 0
 
 "#]]);

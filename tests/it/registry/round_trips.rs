@@ -102,8 +102,13 @@ fn verify_and_promote() {
         // 6 vote tags may have an unlisted dissent.
         meter.assert_cost(&env, &["verify", &by_digest], 14 + 6, 5);
         // 2 platforms × 2 votes, and 3 absent tags. For `latest`, the list of tags is read at the same time.
-        // 2 images are stored by digest, while 2 version tags are read again.
-        meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,1.0"], 23 + 1 + 6 + 2 + 2, 9);
+        // 2 images are stored by digest, while 2 version tags are read again. 1 mark of a rollback is looked up.
+        meter.assert_cost(
+            &env,
+            &["promote", &by_digest, "--tag", "latest,1.0.0,1.0"],
+            23 + 1 + 6 + 2 + 2 + 1,
+            9,
+        );
         // Without a mutable tag, all tags are written at once.
         meter.assert_cost(&env, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22 + 6 + 2 + 3, 8);
         // Repeated, the command writes nothing and reads the tags.
@@ -195,9 +200,9 @@ fn promote_onto_another_release() {
         env.quorate(&["promote", &first, "--tag", "f1,f2"]).exits(0);
         // The old release is judged once, although two tags name it. Each tag is read
         // once more before it is written.
-        meter.assert_cost(&env, &["promote", &second, "--tag", "f1,v2"], 45, 10);
+        meter.assert_cost(&env, &["promote", &second, "--tag", "f1,v2"], 46, 10);
         env.quorate(&["promote", &second, "--tag", "f2"]).exits(0);
-        meter.assert_cost(&env, &["promote", &third, "--tag", "f1,f2,v3"], 49, 10);
+        meter.assert_cost(&env, &["promote", &third, "--tag", "f1,f2,v3"], 50, 10);
     });
 }
 

@@ -274,7 +274,8 @@ fn clear_stopped_rollback(cluster: &Cluster, install: &str) {
 
 fn assert_withdrawal_is_not_blocked(cluster: &Cluster, install: &str, release: &Release) {
     cluster.run_script(&format!(
-        "quorate policy withdraw {} --reason CVE-2026-1234 | cat quorate.toml - >withdrawn.toml",
+        "cp quorate.toml withdrawn.toml
+        quorate policy withdraw {} --reason CVE-2026-1234 --policy withdrawn.toml",
         release.reference
     ));
     cluster.run_script(&install.replace("policy=quorate.toml", "policy=withdrawn.toml"));

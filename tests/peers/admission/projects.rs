@@ -64,7 +64,7 @@ fn assert_stuck_rollout_keeps_no_withdrawal_out(cluster: &Cluster, upgrade: &str
     let third = "[[project]]\nname = 'third'\nrepositories = ['open.test/third']\ntrusted_root = 'root.json'";
     cluster.run_script(&format!(
         r#"{{ cat cluster.toml; echo "{third}"; }} >three.toml; echo 'version = 1' >third.toml
-        quorate policy withdraw {} --reason CVE-1 | cat projects/search/quorate.toml - >withdrawn.toml"#,
+        quorate policy withdraw {} --reason CVE-1 --dry-run | cat projects/search/quorate.toml - >withdrawn.toml"#,
         search.reference
     ));
     let stuck = upgrade.replace(" --wait", "").replace("=cluster.toml", "=three.toml");

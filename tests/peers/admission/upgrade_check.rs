@@ -87,8 +87,7 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     assert_eq!(count_findings(&switched), [("newlyEnforced", 1)]);
 
     // A withdrawal or a revocation only excuses the images of its policy.
-    let withdrawal =
-        env.quorate(&["policy", "withdraw", &approved.reference, "--reason", "CVE"]).exits(0).stdout;
+    let withdrawal = env.print_withdrawal(&approved.reference);
     let revocation = policy.replace("\"garnix.key.pub\"", "\"garnix.key.pub\"\nrevoked = \"compromised\"");
     for urgent in [format!("{policy}\n{withdrawal}"), revocation] {
         let run = check(&urgent, CLUSTER_TOML, "").exits(0).notes("That stops no upgrade");

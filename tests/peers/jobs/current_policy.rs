@@ -67,7 +67,7 @@ fn list_steps(checkout: &Checkout, inputs: &Value, variables: &Value) -> [Value;
 /// Commits a withdrawal of the approved image as `file`, on the current branch.
 fn commit_withdrawal(checkout: &Checkout, file: &str) {
     let env = &checkout.env;
-    let lines = env.quorate(&["policy", "withdraw", &env.reference("git-1")]).exits(0).stdout;
+    let lines = env.print_withdrawal(&env.reference("git-1"));
     env.write(
         &format!("repository/{file}"),
         env.read_policy().replacen("[[builder]]", &(lines + "[[builder]]"), 1),

@@ -73,7 +73,7 @@ impl FirstMonth<'_, '_> {
 
     fn withdraw_during_wait(&mut self) {
         let steps = read_printed_block("runbooks/roll-back.md", "policy withdraw");
-        let withdraw = replace_printed(steps.lines().next().unwrap(), ":1.5.0", ":git-v1.7.0");
+        let withdraw = replace_printed(steps.lines().next().unwrap(), "1.5.0", "1.7.0");
         let withdraw = format!(
             "{}\ngit -c user.name=a -c user.email=a@r.example commit --message Withdraw quorate.toml",
             withdraw.trim_start_matches("$ ")

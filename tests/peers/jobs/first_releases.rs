@@ -243,9 +243,7 @@ impl<'a> Project<'a> {
                     self.tag(version);
                 }
                 Change::Withdrawal(withdrawn) => {
-                    let lines = self.quorate(&["policy", "withdraw"], withdrawn).exits(0).stdout;
-                    let policy = self.checkout.path("repository/quorate.toml");
-                    fs::write(&policy, fs::read_to_string(&policy).unwrap() + &lines).unwrap();
+                    self.quorate(&["policy", "withdraw"], withdrawn).exits(0);
                     self.commit("withdraw");
                 }
             }
@@ -285,7 +283,7 @@ impl<'a> Project<'a> {
     fn confirm_with_second_builder(&self, buildkit: &Path, version: &str, platforms: &str) {
         let Checkout { env, .. } = &self.checkout;
         let add_builder = "cd repository; quorate policy add-builder basement --operator Home \
-                           --public-key ../basement.key.pub >>quorate.toml";
+                           --public-key ../basement.key.pub";
         ProgramOutput::from_command(&mut env.example_command(add_builder)).exits(0);
         self.commit("add a second builder");
         let refusal = self.quorate(&["promote", "--quorum", "2"], version).exits(1).stdout;

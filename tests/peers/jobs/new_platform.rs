@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::first_releases::{INCLUDE, Project, run_workflow};
 use super::gitlab::GitLab;
-use super::manual::{read_printed_block, replace_printed};
+use super::manual::replace_printed;
 
 const OPTIONS: [&str; 5] = [
     "--offline",
@@ -29,15 +29,12 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ]
 }
 
-/// Adds the printed line for arm64 to a policy. Returns when the clock has passed the time of the last commit.
+/// Requires arm64 in a policy for later commits. Returns when the clock has passed the time of the last commit.
 pub(super) fn require_arm64(policy: &str, last_commit_time: &str) -> String {
     let since = last_commit_time.parse::<i64>().unwrap() + 1;
     poll_until("the next second", || jiff::Timestamp::now().as_second() >= since);
 
-    let printed = read_printed_block("runbooks/change-policy.md", "since = ");
-    let line = printed.lines().find(|line| line.starts_with("since = ")).unwrap();
-    let line = replace_printed(&replace_printed(line, "riscv64", "arm64"), "1764300000", &since.to_string());
-    replace_printed(policy, "\nquorum = ", &format!("\n{line}\nquorum = "))
+    replace_printed(policy, "\nquorum = ", &format!("\nsince = {{ \"linux/arm64\" = {since} }}\nquorum = "))
 }
 
 pub(super) fn list_platforms(verdict: &Value) -> Vec<&str> {

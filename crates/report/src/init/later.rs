@@ -25,8 +25,10 @@ impl InitAdvice<'_> {
             Forge::GitHub | Forge::Forgejo | Forge::Gitea => "start the workflow by hand",
         };
         let image = format!("{}:{}", self.project.image(), self.project.image_tag("1.4.2"));
-        AdviceParagraph::new(format!("to withdraw a release, commit this change of the policy, and {start}:"))
-            .with_lines([format!("{} >> {POLICY_PATH}", PrintedCommand::new("policy withdraw", image))])
+        AdviceParagraph::new(format!(
+            "to withdraw a release, run this command, merge its change of the policy, and {start}:"
+        ))
+        .with_lines([PrintedCommand::new("policy withdraw", image).to_string()])
     }
 
     /// How to try the new jobs, and how to return to the old ones.

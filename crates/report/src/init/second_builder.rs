@@ -80,17 +80,15 @@ impl InitAdvice<'_> {
         );
         let verify = self.compose_verify().with_option("--votes-from", VOTES_REPOSITORY);
 
-        let add_builder = format!(
-            "quorate policy add-builder basement --operator NAME --public-key ../basement.key.pub >> \
-             {POLICY_PATH}"
-        );
+        let add_builder =
+            "quorate policy add-builder basement --operator NAME --public-key ../basement.key.pub";
 
         [
             AdviceParagraph::new(
                 "add a second builder of another operator. Its owner creates the key, and you commit the \
                  policy:",
             )
-            .with_lines(["quorate key generate ../basement.key".to_owned(), add_builder]),
+            .with_lines(["quorate key generate ../basement.key".to_owned(), add_builder.to_owned()]),
             AdviceParagraph::new(start + ":").with_lines([rebuild.to_string()]),
             AdviceParagraph::new(
                 "without write access to your registry, it stores the votes in a public repository of its \

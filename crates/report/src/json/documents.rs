@@ -284,6 +284,12 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         variants: &[schema_with_media_type::<webhook::UpgradeCheckJson>],
     },
     DocumentSchema {
+        name: "policy-edit",
+        title: "quorate policy replace-key, revoke and add-platform",
+        description: "The lines that a command has changed in a policy.",
+        variants: &[schema_with_media_type::<policy::edit::PolicyEditJson>],
+    },
+    DocumentSchema {
         name: "withdraw",
         title: "quorate policy withdraw",
         description: "The configurations that a policy must list to withdraw a release.",

@@ -1,47 +1,34 @@
 //! The result of `policy add-builder`.
 
-use std::fmt::Write as _;
-
 use serde_json::Value;
 
 use crate::json::{json_types, to_json_document};
 use crate::render::RenderReport;
 use crate::style::TextStyle;
 
-/// The result of `policy add-builder`: the fields of a `[[builder]]`, in their order.
-pub struct AddBuilderReport(Vec<(String, String)>);
-
-impl AddBuilderReport {
-    /// `identity_fields` has the fields that identify the builder: its key, or its issuer and identity.
-    pub fn new(name: &str, operator: &str, identity_fields: &[(&str, String)]) -> Self {
-        let fields = [("name", name), ("operator", operator)].into_iter();
-        let fields = fields.chain(identity_fields.iter().map(|(field, value)| (*field, value.as_str())));
-        Self(fields.map(|(field, value)| (field.to_owned(), value.to_owned())).collect())
-    }
-
-    pub fn to_toml(&self) -> String {
-        let mut text = "\n[[builder]]\n".to_owned();
-        for (field, value) in &self.0 {
-            // A TOML string is written like a JSON string.
-            let _ = writeln!(text, "{field} = {}", Value::from(value.as_str()));
-        }
-        text
-    }
+/// The result of `policy add-builder`.
+pub struct AddBuilderReport {
+    pub name: String,
+    pub operator: String,
+    pub key: Option<String>,
+    pub issuer: Option<String>,
+    pub san: Option<String>,
+    /// The `[[builder]]`, as TOML.
+    pub lines: String,
 }
 
 impl RenderReport for AddBuilderReport {
     fn render_text(&self, _: TextStyle) -> String {
-        self.to_toml()
+        self.lines.clone()
     }
 
     fn render_json(&self) -> Value {
-        let field = |name| self.0.iter().find(|(field, _)| field == name).map(|(_, value)| value.as_str());
         let body = NewBuilderJson {
-            name: field("name").unwrap_or_default(),
-            operator: field("operator").unwrap_or_default(),
-            key: field("key"),
-            issuer: field("issuer"),
-            san: field("san"),
+            name: &self.name,
+            operator: &self.operator,
+            key: self.key.as_deref(),
+            issuer: self.issuer.as_deref(),
+            san: self.san.as_deref(),
         };
         to_json_document("application/vnd.quorate.builder.v1+json", body)
     }

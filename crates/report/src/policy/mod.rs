@@ -1,6 +1,7 @@
 //! The results of `policy`: here of `policy check`, and in a file for each other subcommand.
 
 pub(crate) mod add_builder;
+pub(crate) mod edit;
 pub(crate) mod json;
 pub(crate) mod new;
 mod render;
@@ -13,6 +14,7 @@ use quorate_verify::policy::{ImageRule, Policy, WeakSpot, find_weak_spots};
 use serde_json::Value;
 
 pub use self::add_builder::AddBuilderReport;
+pub use self::edit::PolicyEditReport;
 pub use self::json::{ClusterJson, MEDIA_TYPE, render_policy_check_json, to_cluster_json};
 pub use self::new::NewPolicyReport;
 pub use self::render::{render_cluster_text, render_policy_text};

@@ -82,6 +82,18 @@ pub struct PromoteReport {
     /// If the release is not approved: tags such as `latest`, with the verdicts on the images that they still name.
     pub unmoved_tags: Vec<(Tag, Verdict)>,
     pub builder_reports: BuilderReports,
+    pub marks: RollbackMarks,
+}
+
+/// The marks that `--allow-rollback` has written, or would write.
+#[derive(Debug, Default)]
+pub struct RollbackMarks {
+    /// The releases that tags leave or pass over.
+    pub left_releases: Vec<Digest>,
+    /// Why one of these releases may lack its mark.
+    pub failure: Option<Error>,
+    /// Why the promoted release may keep its own mark.
+    pub end_failure: Option<Error>,
 }
 
 /// The result for one tag.
@@ -272,6 +284,11 @@ impl TagReport {
         self.allowed == TagMove::Rollback.required_allowance()
     }
 
+    /// Whether the mark of a rollback keeps the tag away from the release.
+    pub fn is_kept_by_mark(&self) -> bool {
+        matches!(self.refusal, Some((Reason::TagRolledBack, _)))
+    }
+
     /// Whether the move needs `--adopt`.
     fn is_adoption(&self) -> bool {
         self.allowed == TagMove::Adopt.required_allowance()
@@ -327,6 +344,7 @@ impl PromoteReport {
             risks: Vec::new(),
             unmoved_tags: Vec::new(),
             builder_reports: BuilderReports::default(),
+            marks: RollbackMarks::default(),
         }
     }
 
@@ -366,6 +384,9 @@ impl PromoteReport {
         if self.logged_releases.is_empty() {
             self.logged_releases = earlier.logged_releases;
         }
+        if self.marks.left_releases.is_empty() && self.marks.failure.is_none() {
+            self.marks = RollbackMarks { end_failure: self.marks.end_failure, ..earlier.marks };
+        }
         if self.copied.is_none() {
             self.copied = earlier.copied;
             self.attachments = earlier.attachments;
@@ -395,6 +416,16 @@ impl PromoteReport {
         } else {
             PromotionOutcome::Unchanged
         }
+    }
+
+    /// Whether nothing has moved, and a tag stays on a newer release, from which a rollback would take it.
+    pub fn needs_rollback_to_move(&self) -> bool {
+        let stays = |tag: &TagReport| {
+            matches!(tag.refusal, Some((Reason::TagNotNewest, _))) && !tag.is_passed_to_newer_release
+        };
+        self.outcome() == PromotionOutcome::Unchanged
+            && self.tags.iter().any(stays)
+            && !self.tags.iter().any(TagReport::is_written)
     }
 
     /// The first tag that a rule does not allow to move. Then no tag is written.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_types::oci::{Digest, Tag};
+use quorate_types::oci::Tag;
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
@@ -10,8 +10,9 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::policy::TagKind;
 use quorate_verify::policy::model::version::{MalformedVersionTag, ReleaseVersion};
 
-use super::{PromoteReport, PromotionOutcome, TagAction, TagRemoval, TagReport, UntagReport};
+use super::{PromoteReport, PromotionOutcome, RollbackMarks, TagAction, TagRemoval, TagReport, UntagReport};
 use crate::attachments;
+use crate::style::format_count;
 
 /// The tag rules for a policy in which `1.4` and `1` follow the newest release.
 pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, \
@@ -54,6 +55,7 @@ impl PromoteReport {
 
         let mut notes = self.remarks.clone();
         notes.extend(self.describe_left_releases());
+        notes.extend(self.describe_marks());
         if let Some(line) = approval.suggest_git_tags_setting() {
             notes.push(format!(
                 "the policy reads no version from the git tag of the votes; if the tag is for this image, add: {line}"
@@ -168,39 +170,47 @@ impl PromoteReport {
         ))
     }
 
-    /// A registry keeps no record of a rollback, so only a withdrawal makes it last.
+    /// The warnings if the marks are not enough to make a rollback last.
     fn advise_on_rollbacks(&self) -> Vec<String> {
-        let mut tags_by_image: BTreeMap<Digest, Vec<String>> = BTreeMap::new();
-        for tag in self.tags.iter().filter(|tag| tag.is_rollback()) {
-            if let Some(before) = tag.before {
-                tags_by_image.entry(before).or_default().push(format!("`{}`", tag.tag));
-            }
-        }
-
-        let advise = |(newer, tags): (Digest, Vec<String>)| {
-            let tags = tags.join(", ");
-            // A release log determines which release a tag should name.
-            let risk = if self.logged_releases.is_empty() {
-                format!(
-                    "a repeated job of a newer release moves {tags} again, and the job of a fix for this release fails"
-                )
-            } else {
-                format!("`verify` refuses {tags} until the newer release is withdrawn")
-            };
+        let RollbackMarks { left_releases, failure, end_failure } = &self.marks;
+        let mut warnings = Vec::from_iter(end_failure.as_ref().map(|error| {
             format!(
-                "{risk}. To make the rollback last, withdraw each newer release. {}",
-                self.advise_on_withdrawal(newer)
+                "if this release was rolled back earlier, it may keep that mark: {}",
+                error.to_string_with_causes()
             )
+        }));
+
+        // A release log determines which release a tag should name.
+        let risk = match failure {
+            Some(error) => format!(
+                "not all newer releases are marked, so a repeated job can move the tags again: {}",
+                error.to_string_with_causes()
+            ),
+            None if !self.logged_releases.is_empty() && !left_releases.is_empty() => {
+                "`verify` refuses the moved tags, because the release log has a newer release".to_owned()
+            }
+            None => return warnings,
         };
-        tags_by_image.into_iter().map(advise).collect()
+
+        let images = left_releases.iter().map(|digest| self.verdict.repository.at_digest(*digest));
+        let withdraw = PrintedCommand::without_arguments("policy withdraw").with_arguments(images);
+        let advice = format!("{risk}. Only a withdrawal of each newer release makes the rollback last");
+        warnings.push(if left_releases.is_empty() {
+            advice
+        } else {
+            format!("{advice}:\n{}", self.user_options.format(withdraw))
+        });
+        warnings
     }
 
-    fn advise_on_withdrawal(&self, image: Digest) -> String {
-        let withdraw = PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(image));
-        remind_of_changed_policy(&format!(
-            "Releases can share images, so preview that change with `status --all --new-policy`. This command prints \
-             the lines for the policy:\n{}",
-            self.user_options.format(withdraw)
-        ))
+    fn describe_marks(&self) -> Option<String> {
+        let count = self.marks.left_releases.len();
+        let verb = if self.dry_run { "would mark" } else { "has marked" };
+        (count > 0 && self.marks.failure.is_none() && self.logged_releases.is_empty()).then(|| {
+            format!(
+                "the rollback {verb} {}, to which no moving tag returns. Checks approve a marked release until you withdraw it",
+                format_count(count, "newer release")
+            )
+        })
     }
 }

@@ -48,7 +48,7 @@ impl PromoteReport {
         for SkippedRelease { tag, digest, promotion } in releases.into_values() {
             let withdraw = PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(*digest));
             steps.push(remind_of_changed_policy(&format!(
-                "if `{tag}` is broken, add the output of this command to the policy, and promote again:\n{}",
+                "if `{tag}` is broken, withdraw it, merge that change, and promote again:\n{}",
                 self.user_options.format(withdraw)
             )));
             steps.push(format!("if `{tag}` is good, promote it first:\n{promotion}"));

@@ -50,7 +50,7 @@ json_types! {
     struct ReleaseStatusJson<'a> {
         state: &'static str
             as Words(&[
-                "released", "ready", "waiting", "superseded", "unapproved", "disputed", "withdrawn", "refused",
+                "released", "ready", "waiting", "superseded", "rolled-back", "unapproved", "disputed", "withdrawn", "refused",
                 "unreadable", "other",
             ]),
         reason: Option<&'static str> as Reason,

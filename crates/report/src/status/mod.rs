@@ -89,24 +89,23 @@ impl Remedy {
         sorted
     }
 
-    /// The command that prints the lines of a withdrawal for the policy. `lead` states when to withdraw `image`.
+    /// The command for a withdrawal. `lead` states when to withdraw `image`.
     pub fn withdrawal(
         lead: &str,
         withdrawal: SafeWithdrawal,
         image: &Reference,
         options: &UserOptions,
     ) -> Self {
-        let (scope, command) = match withdrawal {
-            SafeWithdrawal::Images => ("", options.format(PrintedCommand::new("policy withdraw", image))),
+        let (effect, command) = match withdrawal {
+            SafeWithdrawal::Images => {
+                ("edits the policy", options.format(PrintedCommand::new("policy withdraw", image)))
+            }
             SafeWithdrawal::Index(index) => (
-                ". They only list the index, so that other releases with its images stay approved",
+                "prints the lines for the policy. They only list the index, so that other releases with its images stay approved",
                 format!(r#"printf '\n[[image.withdrawn]]\nconfigs = ["{index}"]\nreason = "withdrawn"\n'"#),
             ),
         };
-        Self::new(
-            remind_of_changed_policy(&format!("{lead}. This command prints the lines for the policy{scope}")),
-            command,
-        )
+        Self::new(remind_of_changed_policy(&format!("{lead}. This command {effect}")), command)
     }
 }
 

@@ -199,6 +199,7 @@ fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
         ReleaseState::Ready if !row.list_tags_behind().is_empty() => "tag behind",
         ReleaseState::Ready => "ready to promote",
         ReleaseState::Disputed => "dissent",
+        ReleaseState::RolledBack => "rolled back",
         ReleaseState::Superseded if row.lacks_version => "no version",
         _ => state.code(),
     };
@@ -212,11 +213,12 @@ fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
         | ReleaseState::Disputed
         | ReleaseState::Withdrawn
         | ReleaseState::Refused => Some(ResultTone::Bad),
-        ReleaseState::Superseded | ReleaseState::Other => None,
+        ReleaseState::Superseded | ReleaseState::RolledBack | ReleaseState::Other => None,
     };
 
     // The candidate tag of a release has served its purpose.
-    let is_release = state == ReleaseState::Released || row.tags.iter().any(RowTag::only_lacks_revoked_votes);
+    let is_release = matches!(state, ReleaseState::Released | ReleaseState::RolledBack)
+        || row.tags.iter().any(RowTag::only_lacks_revoked_votes);
     let tags = row.tags.iter().filter(|tag| tag.kind.is_some() || !is_release);
     let tags: Vec<&str> = tags.map(|tag| tag.name.as_str()).collect();
 

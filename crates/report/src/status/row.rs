@@ -34,6 +34,8 @@ pub struct ReleaseRow {
     pub state: ReleaseState,
     pub version: Option<ReleaseVersion>,
     pub commit: Option<CommitHash>,
+    /// The git ref of the counted votes.
+    pub git_ref: Option<String>,
     /// The sequence of the votes, or else the commit time in the index.
     pub sequence: Option<u64>,
     pub tags: Vec<RowTag>,
@@ -81,6 +83,8 @@ pub enum ReleaseState {
     Waiting,
     /// An approved candidate to which `promote` would move no tag.
     Superseded,
+    /// An approved release that the mark of a rollback keeps a moving tag away from.
+    RolledBack,
     /// An image that has a release tag, and lacks votes.
     Unapproved,
     Disputed,
@@ -215,6 +219,9 @@ impl ReleaseRow {
                 "to release this build, create its git tag, and have each builder build it and attest again with `--ref GIT_TAG`"
                     .to_owned(),
             ),
+            (None, ReleaseState::RolledBack) => {
+                Some("no moving tag returns to it. Checks approve it until the policy withdraws it".to_owned())
+            }
             (None, ReleaseState::Superseded) => Some("no tag of the policy would move to it".to_owned()),
             (None, _) => self.refusal.as_ref().map(|refusal| refusal.detail.clone()),
         }
@@ -228,6 +235,7 @@ impl ReleaseState {
             Self::Ready => "ready",
             Self::Waiting => "waiting",
             Self::Superseded => "superseded",
+            Self::RolledBack => "rolled-back",
             Self::Unapproved => "unapproved",
             Self::Disputed => "disputed",
             Self::Withdrawn => "withdrawn",
@@ -283,6 +291,12 @@ impl Promotion {
     /// Whether a command can write a tag of the plan.
     pub fn has_command(&self) -> bool {
         self.command.is_some() || self.completing_command.is_some()
+    }
+
+    /// The tags that the mark of a rollback keeps away from the release.
+    pub fn list_rolled_back_tags(&self) -> Vec<Tag> {
+        let kept = self.tags.iter().filter(|tag| matches!(tag.refusal, Some((Reason::TagRolledBack, _))));
+        kept.map(|tag| tag.name.clone()).collect()
     }
 
     /// Whether the plan has a write, even if another tag blocks it.

@@ -108,16 +108,16 @@ pub struct PolicyWithFiles {
 
 /// Reads a policy. Its key files are relative to the folder of the policy.
 pub fn read_policy(path: &Path) -> Result<Policy, Error> {
-    read_policy_with_appendix(path, "")
+    Ok(read_policy_with_files(path)?.policy)
 }
 
-/// Reads a policy as if its file ended with `appendix`.
-pub fn read_policy_with_appendix(path: &Path, appendix: &str) -> Result<Policy, Error> {
-    Ok(load_policy(path, appendix)?.policy)
+/// Reads a policy as if its file had this `text`.
+pub fn parse_edited_policy(path: &Path, text: &str) -> Result<Policy, Error> {
+    Ok(load_policy(path, Some(text))?.policy)
 }
 
 pub fn read_policy_with_files(path: &Path) -> Result<PolicyWithFiles, Error> {
-    load_policy(path, "")
+    load_policy(path, None)
 }
 
 /// Reads a file that a policy or a cluster file in `folder` names.
@@ -132,9 +132,9 @@ pub fn read_settings_file(folder: &Path, name: &str) -> std::io::Result<Vec<u8>>
     }
 }
 
-fn load_policy(path: &Path, appendix: &str) -> Result<PolicyWithFiles, Error> {
+fn load_policy(path: &Path, edited: Option<&str>) -> Result<PolicyWithFiles, Error> {
     let shown_path = path.display();
-    let bytes = read_file(path).map_err(|error| {
+    let bytes = edited.map_or_else(|| read_file(path), |text| Ok(text.into())).map_err(|error| {
         Error::invalid_request(format!("cannot read the policy `{shown_path}`"))
             .caused_by(error)
             .hint("check the path in `--policy FILE` or QUORATE_POLICY. If this checkout is older than the policy, update it, or add \
@@ -142,8 +142,6 @@ fn load_policy(path: &Path, appendix: &str) -> Result<PolicyWithFiles, Error> {
     })?;
     let text = decode_policy(&bytes, &format!("`{shown_path}`"))?;
 
-    let own_lines = text.lines().count();
-    let text = text + appendix;
     let folder = path.parent().unwrap_or(Path::new(""));
     let mut lacks_file = false;
     let mut named_files = BTreeMap::new();
@@ -158,9 +156,9 @@ fn load_policy(path: &Path, appendix: &str) -> Result<PolicyWithFiles, Error> {
 
     let parsed = Policy::parse(&text, read_named_file);
     let policy = parsed.map_err(|mut error| {
-        // The added lines are not in the user's file.
+        // The lines of an edited text are not those of the user's file.
         if let PolicyError::Rule { line, .. } = &mut error {
-            *line = line.filter(|line| *line <= own_lines);
+            *line = line.filter(|_| edited.is_none());
         }
         let check = PrintedCommand::new("policy check", &shown_path);
         let remedy = if lacks_file {
@@ -379,6 +377,17 @@ fn find_replaceable_path(path: &Path) -> Option<PathBuf> {
         Err(_) if path.is_symlink() => None,
         Err(_) => Some(path.to_owned()),
     }
+}
+
+/// Whether stdout is redirected to this file.
+pub fn is_stdout(path: &Path) -> bool {
+    let stdout = std::os::fd::AsFd::as_fd(&std::io::stdout())
+        .try_clone_to_owned()
+        .and_then(|fd| File::from(fd).metadata());
+    stdout
+        .ok()
+        .zip(path.metadata().ok())
+        .is_some_and(|(one, other)| (one.dev(), one.ino()) == (other.dev(), other.ino()))
 }
 
 /// Writes a temporary file next to `path`, then renames it to `path`.

@@ -407,9 +407,14 @@ codes! {
                 fix: "to move the tag to this release, add `--allow-rollback`";
             TagBehind = "tag-behind",
                 meaning: "The tag would move to a newer approved release, which the request does not name.",
-                cause: "a rollback without a withdrawal, or a promotion of the newer release that has not finished",
+                cause: "a rollback by another tool or an earlier version, or a promotion of the newer release that has not finished",
                 fix: "withdraw the newer release if it is broken, or else promote it; or leave the tag out with `--tag`",
                 see: "reference/promotion.md#a-fix-after-a-rollback";
+            TagRolledBack = "tag-rolled-back",
+                meaning: "A rollback has marked this release, so no moving tag returns to it.",
+                cause: "a repeated job of the broken release, or another version with the same images",
+                fix: "release a fix. If this release is good after all, `--allow-rollback` ends its mark",
+                see: "reference/promotion.md#marks-of-a-rollback";
             TagUnsettled = "tag-unsettled",
                 meaning: "It could not be checked whether a newer release exists. The tag stays.",
                 cause: "many tags with higher versions that are not valid releases, or a list of tags that cannot be read \
@@ -988,6 +993,11 @@ codes! {
                 cause: "newer releases have its tags, or its votes state no version",
                 fix: "none needed. To release a build without a version, create its git tag, and have each builder build it and attest \
                     again with `--ref GIT_TAG`";
+            RolledBack = "rolled-back",
+                meaning: "A rollback has marked this approved release, so no moving tag returns to it.",
+                cause: "`promote --allow-rollback` of an older release",
+                fix: "none needed. To make checks refuse the release, withdraw it",
+                see: "runbooks/roll-back.md#withdraw-a-release";
             Unreadable = "unreadable",
                 meaning: "`status` could not read an image or its votes (exit code 3).",
                 cause: "the registry did not answer, or refused the login",

@@ -168,7 +168,8 @@ impl HarborState {
         } else if let Some(entries) = manifest["manifests"].as_array() {
             let images = entries.iter().filter_map(|entry| entry["digest"].as_str());
             self.scans.extend(images.map(|image| (to_artifact(image), project.reads_per_scan)));
-        } else {
+        } else if manifest["artifactType"].is_null() {
+            // Harbor blocks no artifact that it cannot scan.
             self.scans.insert(pushed, project.reads_per_scan);
         }
     }

@@ -7,10 +7,10 @@ use super::steps::{
     LINES, dissent, read_text, run_next_command, run_printed_command, run_status, start_with_line_tags,
 };
 
-/// Releases 1.4.0 and 1.5.0, and rolls `latest` back.
+/// Releases 1.4.0 and 1.5.0, and rolls `latest` back with another tool, which leaves no mark.
 fn roll_back(env: &TestEnv) -> [Release; 2] {
     let releases = [env.release_version("1.4.0", "10"), env.release_version("1.5.0", "20")];
-    env.quorate(&["promote", &env.reference("1.4.0"), "--tag", "latest", "--allow-rollback"]).exits(0);
+    env.move_tag_by_hand("latest", "1.4.0");
     releases
 }
 
@@ -39,7 +39,7 @@ fn the_tip_for_a_rollback_moves_all_tags() {
     let caution = rest.lines().next().unwrap();
     assert!(["`latest`", "--dry-run", "--tag 1.4"].iter().all(|part| caution.contains(part)), "{tip}");
 
-    run_printed_command(&env, &command.replace("IMAGE:VERSION", &env.reference("1.4.2")).into()).exits(0);
+    run_printed_command(&env, &command.replace("VERSION", "1.4.2").into()).exits(0);
     assert_eq!(["latest", "1"].map(|tag| env.tag_digest(tag).unwrap()), [good.digest.as_str(); 2]);
 }
 
@@ -59,16 +59,15 @@ if the promotion of 1.5.0 was interrupted, or a client moved `latest` by
   mistake, complete the release:
 quorate promote server1.example/acme/app:git-20
 
-if you have rolled back `latest`, withdraw 1.5.0. This command prints the lines
-  for the policy (if the policy is already changed, push and fetch it):
+if you have rolled back `latest`, withdraw 1.5.0. This command edits the policy
+  (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app:1.5.0
 --- exit code 0
 
 "#]]);
 
     let [_, withdrawal] = read_choices(&env);
-    let lines = run_printed_command(&env, &withdrawal).exits(0).stdout;
-    env.add_rules(&lines);
+    run_printed_command(&env, &withdrawal).exits(0);
     env.quorate(&["verify", &env.reference("1.5.0")]).exits(1);
 
     assert_eq!(run_status(&env, 0, &[])["repositories"][0]["remedies"], json!([]));
@@ -114,10 +113,6 @@ fn the_hint_for_a_missing_tag_does_not_undo_a_rollback() {
 
     let hint = env.quorate(&["verify", &env.reference("v1.5.0")]).exits(2).notes("has `1.5.0`").stderr;
     assert!(hint.contains("quorate status") && !hint.contains("promote"), "{hint}");
-
-    let hint = env.quorate(&["promote", "--", &env.reference("v1.5.0")]).exits(2).stderr;
-    run_printed_command(&env, &hint.lines().last().unwrap().trim().into()).exits(0);
-    assert_ne!(env.tag_digest("latest"), Some(bad.digest));
 }
 
 #[test]

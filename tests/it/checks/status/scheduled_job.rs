@@ -141,6 +141,8 @@ fn a_tag_behind_a_release_fails_the_job_with_the_choices_of_status() {
     let worse = env.release_version("1.6.0", "30");
     env.promote(&good, &["--tag", "latest,1", "--allow-rollback"]).exits(0);
     env.approved_version("1.4.1", "40");
+    assert_eq!(plan_job(&env, &[]), ["1.4.1 promote 1,1.4.1,latest"]);
+    env.end_rollback_marks();
     assert_eq!(plan_job(&env, &[]), ["1.4.1 promote 1.4.1", "1.6.0 fail tags-behind"]);
 
     let list_details = |remedies: &Value| -> Vec<Value> {
@@ -149,16 +151,7 @@ fn a_tag_behind_a_release_fails_the_job_with_the_choices_of_status() {
     let of_job = list_details(&list_rows(&run_status(&env, 0, &PLAN[3..]))[1]["job"]["remedies"]);
     assert_eq!(of_job.len(), 2);
     let of_status = list_details(&run_status(&env, 0, &[])["repositories"][0]["remedies"]);
-    // Only the job has left a release unread.
-    let preview =
-        ". Older releases may share its images, so preview the change with `status --all --new-policy`.";
-    assert_eq!(
-        of_job,
-        [
-            of_status[0].clone(),
-            json!(of_status[1].as_str().unwrap().replacen(". ", &format!("{preview} "), 1))
-        ]
-    );
+    assert_eq!(of_job, of_status);
 
     env.withdraw(&worse);
     assert_eq!(plan_job(&env, &[]), ["1.4.1 promote 1.4.1", "1.5.0 fail tags-behind"]);
@@ -214,8 +207,8 @@ version  commit   age  votes         state     tags
   a builder dissents: basement
   the scheduled job fails: a builder dissents about 1.4.3
 
-to give up this version, withdraw it. This command prints the lines for the
-  policy (if the policy is already changed, push and fetch it):
+to give up this version, withdraw it. This command edits the policy (if the
+  policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 resolve the dissent. This command shows the dissent:
@@ -227,7 +220,8 @@ quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
     let remedies = list_rows(&run_status(&env, 0, &PLAN[3..]))[0]["job"]["remedies"].clone();
     run_printed_command(&env, &remedies[0]["command"]).exits(1).fails_with("a builder dissents");
-    run_printed_command(&env, &remedies[1]["command"]).exits(0);
+    run_printed_command(&env, &format!("{} --dry-run", remedies[1]["command"].as_str().unwrap()).into())
+        .exits(0);
 
     // No moving tag points to this fix.
     env.release_version("1.4.4", "30");
@@ -298,12 +292,15 @@ fn a_deleted_version_neither_holds_up_nor_hides_the_other_version_of_its_commit(
         assert_eq!(plan_job(&env, &git_tags), [SKIPPED]);
 
         env.promote(&earlier, &["--tag", "latest", "--allow-rollback"]).exits(0);
+        env.end_rollback_marks();
         assert_eq!(plan_job(&env, &git_tags), [SKIPPED, "1.4.3 fail tags-behind"]);
         let report = env.quorate_with(&PLAN, &git_tags).exits(0).json();
         let remedies =
             [&list_rows(&report)[1]["job"], &report["repositories"][0]].map(|owner| &owner["remedies"]);
         for remedy in remedies.into_iter().flat_map(|list| list.as_array().unwrap()) {
+            let policy = env.read_policy();
             run_printed_command(&env, &remedy["command"]).exits(0);
+            env.write_policy(policy);
         }
         assert_eq!([env.tag_digest("latest"), env.tag_digest("1.43.0")], [Some(fix.digest.clone()), None]);
 

@@ -88,8 +88,8 @@ version  commit   age  votes         state      tags
 1.4.2    4a44dc1  -    2 (2 needed)  released   latest, 1.4.2, 1.4, 1
 
 `2.0.0` points to an image that is only withdrawn in part. Withdraw it by
-  digest. This command prints the lines for the policy (if the policy is already
-  changed, push and fetch it):
+  digest. This command edits the policy (if the policy is already changed, push
+  and fetch it):
 quorate policy withdraw server1.example/acme/app:2.0.0
 --- exit code 0
 

@@ -7,6 +7,7 @@ mod min_sequence;
 mod mistakes;
 mod moves;
 pub mod publisher;
+pub mod rollbacks;
 mod scheduled_job;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -108,6 +109,9 @@ pub fn generate_history(seed: u64) -> History {
         generator.add_min_sequence();
     }
     generator.add_failed_write();
+    if seed.is_multiple_of(4) {
+        generator.steps.extend(rollbacks::list_steps_around_rollback());
+    }
     History { setup, steps: generator.steps }
 }
 

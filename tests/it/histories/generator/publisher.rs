@@ -43,12 +43,7 @@ impl Generator {
 
 /// Two further releases, if the rules let CI choose names that no promotion derives.
 pub fn list_steps_with_chosen_names(rules: TagRules) -> Vec<Step> {
-    let builds = [(7, "v3.0.0", 'F'), (8, "v3.1.0", 'G')].map(|(commit, git_tag, content)| Build {
-        commit: Commit(commit),
-        git_ref: GitRef::parse(git_tag),
-        content,
-        has_optional_platforms: true,
-    });
+    let builds = list_last_builds();
     match rules {
         TagRules::OnlyGitTags => builds.map(|build| release_and_publish(build, &PATTERN_TAGS)).concat(),
         TagRules::Default => rename_after_rollback(builds),
@@ -56,10 +51,25 @@ pub fn list_steps_with_chosen_names(rules: TagRules) -> Vec<Step> {
     }
 }
 
-fn release_and_publish(build: Build, further_tags: &[&str]) -> Vec<Step> {
+/// Two builds that are newer than all others.
+pub(super) fn list_last_builds() -> [Build; 2] {
+    [(7, "v3.0.0", 'F'), (8, "v3.1.0", 'G')].map(|(commit, git_tag, content)| Build {
+        commit: Commit(commit),
+        git_ref: GitRef::parse(git_tag),
+        content,
+        has_optional_platforms: true,
+    })
+}
+
+pub(super) fn list_release_actions(build: Build) -> Vec<Action> {
     let mut actions = vec![Action::Push(PushMethod::OtherTool), Action::Assemble(Tool::Other)];
     actions.extend(BUILDERS.map(|builder| Action::Vote { builder, stated: build, tool: Tool::Other }));
     actions.push(Action::Promote(Promotion::of_candidate(build)));
+    actions
+}
+
+fn release_and_publish(build: Build, further_tags: &[&str]) -> Vec<Step> {
+    let mut actions = list_release_actions(build);
     actions
         .extend(further_tags.iter().map(|&tag| Action::EditRegistry(RegistryEdit::MoveTag(tag.to_owned()))));
     actions.push(PUBLISH_ALL);

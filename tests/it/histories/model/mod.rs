@@ -4,6 +4,7 @@
 
 mod holder;
 mod image;
+mod marks;
 mod stored;
 mod tags;
 
@@ -11,6 +12,7 @@ use std::collections::BTreeSet;
 
 pub use holder::Holder;
 pub use image::{ApprovedCommit, Completeness, Image};
+pub use marks::is_mark_tag;
 use quorate_bed::{Store, StoredRepository};
 pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote, VoteNames};
 pub use tags::{Fit, PATTERN_TAGS, Position, TagKind, TagRules};
@@ -125,7 +127,9 @@ impl Model {
         let is_released = |version: &Version| {
             let image = self.find_image(place, &version.to_string());
             image.is_some_and(|image| {
-                image.is_valid_release() && image.list_versions().any(|own| own == *version)
+                image.is_valid_release()
+                    && image.list_versions().any(|own| own == *version)
+                    && !self.is_marked(place, &image.digest, tag)
             })
         };
         versions

@@ -67,12 +67,18 @@ impl Player<'_> {
         let commit = (0..10).map(Commit).find(|commit| Some(&commit.hash()) == hash);
         let of_candidate = (0..10).map(Commit).find(|commit| commit.candidate_tag() == source[1..]);
 
+        let has = |option: &str| arguments.iter().any(|word| word == option);
+        let options = [
+            (commit.is_some(), PromoteOption::ExpectCommit),
+            (has("--allow-rollback"), PromoteOption::AllowRollback),
+        ];
+
         let promotion = Promotion {
             source: source[1..].to_owned(),
-            target,
+            target: if has("--to") && has("--allow-rollback") { RepositoryRole::Mirror } else { target },
             tags: list_values(arguments, "--tag").cloned().collect(),
             git_ref: list_values(arguments, "--ref").next().map(|git_ref| GitRef::parse(git_ref)),
-            options: commit.map(|_| PromoteOption::ExpectCommit).into_iter().collect(),
+            options: options.into_iter().filter_map(|(is_set, option)| is_set.then_some(option)).collect(),
             meanwhile: ConcurrentEvent::Nothing,
         };
         (promotion, commit.or(of_candidate).unwrap_or(Commit(0)))

@@ -1,7 +1,7 @@
 //! Changes of the policy and of the registry, without `quorate`.
 
 use super::Player;
-use crate::histories::model::{Completeness, Model, Withdrawal};
+use crate::histories::model::{Completeness, Model, Withdrawal, is_mark_tag};
 use crate::histories::steps::{Build, PolicyEdit, RENAMED_SOURCE, RegistryEdit, RepositoryRole};
 
 impl Player<'_> {
@@ -65,6 +65,9 @@ impl Player<'_> {
                     .keys()
                     .filter(|tag| tag.starts_with(&candidate))
                     .for_each(|tag| origin.delete_tag(tag));
+            }
+            RegistryEdit::DeleteMarks => {
+                old.tags.keys().filter(|tag| is_mark_tag(tag)).for_each(|tag| origin.delete_tag(tag));
             }
             RegistryEdit::DeleteImages => {
                 for digest in platforms {

@@ -11,7 +11,7 @@ use crate::histories::process::Outcome;
 use crate::histories::promises::dry_run::{check_dry_run_is_dry, check_prediction};
 use crate::histories::promises::promote::{Request, check_newest_tags, check_result, check_success};
 use crate::histories::promises::recovery::{Attempt, check_recovery};
-use crate::histories::promises::tag_writes::check_tag_write;
+use crate::histories::promises::tag_writes::{check_marks_of_rollback, check_tag_write};
 use crate::histories::promises::untag::check_nothing_is_lost;
 use crate::histories::steps::{ConcurrentEvent, PromoteOption, Promotion, RepositoryRole, Step};
 
@@ -116,6 +116,7 @@ impl Player<'_> {
         self.check_writes(request, &outcome);
         self.record_violation(check_result(before, request, &outcome));
         self.record_violation(check_success(before, &after, request, &outcome));
+        self.record_violation(check_marks_of_rollback(before, &after, request, &outcome));
         self.record_violation(check_newest_tags(before, &after, request, &outcome));
         self.remember_release(before, request, &outcome);
         Attempt { outcome, after }

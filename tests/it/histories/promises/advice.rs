@@ -28,6 +28,8 @@ pub enum ShownPlan {
     None,
     /// A refused promotion has found the newer release that a tag is behind.
     TagBehind,
+    /// A promotion of an older release has moved nothing, and prints its rollback.
+    Rollback,
     Status,
     /// Only this plan knows the git tags.
     ScheduledJob,
@@ -41,6 +43,7 @@ impl Advice {
             // `publish` prints the remedies of `status`.
             Value::Null if report["check"].is_object() => ShownPlan::Status,
             Value::Null if outcome.stderr.contains("(tag-behind)") => ShownPlan::TagBehind,
+            Value::Null if outcome.stderr.contains("To roll back to this one") => ShownPlan::Rollback,
             Value::Null => ShownPlan::None,
             repository if repository["releases"][0]["job"].is_object() => ShownPlan::ScheduledJob,
             _ => ShownPlan::Status,
@@ -56,7 +59,11 @@ impl Advice {
         let repositories = || report["repositories"].as_array().into_iter().flatten();
         let to_advice = |command: &str| Self {
             command: command.to_owned(),
-            plan,
+            plan: if plan == ShownPlan::Rollback && !command.contains("--allow-rollback") {
+                ShownPlan::None
+            } else {
+                plan
+            },
             is_disturbed,
             awaits_votes: repositories().any(|repository| is_for_waiting_candidate(command, repository)),
         };
@@ -91,6 +98,10 @@ pub fn check_advice(
         OnlyPlansAdvise,
         "`{command}` does not fit the release logs of the policy"
     );
+    // It repeats a typed command, and the promises of each promotion apply to its writes.
+    if *plan == ShownPlan::Rollback {
+        return Ok(());
+    }
     require!(
         *plan != ShownPlan::None || outcome.tag_writes.is_empty(),
         OnlyPlansAdvise,

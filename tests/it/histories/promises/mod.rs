@@ -45,6 +45,9 @@ pub enum Promise {
     OnlyAllowedMoves,
     /// A promotion takes no tag from an approved release for a release that it does not name (invariant 17).
     RollbacksLast,
+    /// Without `--allow-rollback`, no command returns a moving tag to a marked release. An undisturbed rollback marks the release
+    /// that a tag leaves, and not its target (invariant 60).
+    MarksHold,
     /// After exit code 0, each requested tag names the release or a newer one (invariant 19).
     TagsAfterSuccess,
     /// A release keeps its images, whatever happens to the candidate tags (invariant 31).

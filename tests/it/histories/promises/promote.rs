@@ -190,12 +190,19 @@ impl<'a> Request<'a> {
         {
             return change;
         }
+        if model.is_marked(place, &release.digest, tag) {
+            return ExpectedTagChange::Blocked;
+        }
 
         let mut others = model
             .list_release_tags(place)
             .filter_map(|(_, digest)| Some(model.find_image(place, digest)?.beside_promoted(release)));
         let is_behind = model.classify(tag).is_mutable()
-            && others.any(|image| image.digest != release.digest && image.fit_as_holder(tag) > fit);
+            && others.any(|image| {
+                image.digest != release.digest
+                    && image.fit_as_holder(tag) > fit
+                    && !model.is_marked(place, &image.digest, tag)
+            });
         if !is_behind {
             return change;
         }
@@ -363,7 +370,20 @@ impl<'a> Request<'a> {
 
 pub fn check_result(before: &Model, request: &Request<'_>, outcome: &Outcome) -> CheckResult {
     let Some(release) = request.find_release(before) else {
-        return check_exit_code(outcome, &[1, 2], "promote of a missing image");
+        // A version without its tag stands for its candidate. The promises of each write apply to the image that was found.
+        let source = &request.promotion.source;
+        let has_votes = Version::parse(source).is_some_and(|version| {
+            let mut images =
+                before.repository(RepositoryRole::Origin).tags.keys().filter(|tag| tag.starts_with("git-"));
+            images.any(|tag| {
+                let image = before.find_image(RepositoryRole::Origin, tag);
+                image.is_some_and(|image| {
+                    (0..10).any(|commit| image.list_stated_versions(Commit(commit)).any(|own| own == version))
+                })
+            })
+        });
+        let codes: &[i32] = if has_votes { &[0, 1, 2] } else { &[1, 2] };
+        return check_exit_code(outcome, codes, "promote of a missing image");
     };
     require!(request.approves(&release) || !outcome.is_success(), NoWrongApproval, "{release} was promoted");
     require!(

@@ -30,6 +30,7 @@ pub fn check_write(model: &Model, write: &TagWrite, earlier: &[TagWrite], git_ta
     if is_restored && model.classify(tag).is_mutable() {
         return Ok(());
     }
+    require!(!model.is_marked(*place, digest, tag), MarksHold, "`{tag}` returned to the marked {digest}");
 
     let image = model.find_image(*place, digest).expect("the registry has the image of a tag");
     require!(

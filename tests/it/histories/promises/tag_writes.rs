@@ -1,9 +1,11 @@
 //! The promises about each single tag write of `promote`, also if a later write takes it back.
 
+use std::collections::BTreeSet;
+
 use super::CheckResult;
 use super::promote::Request;
 use crate::histories::model::{BUNDLE, Completeness, Fit, Holder, Image, Model, TagKind};
-use crate::histories::process::TagWrite;
+use crate::histories::process::{Outcome, TagWrite};
 use crate::histories::steps::{ConcurrentEvent, PromoteOption, RepositoryRole};
 
 /// Checks a write, by the model just before it. `earlier` has the earlier writes of the same process.
@@ -28,6 +30,13 @@ pub fn check_tag_write(
     let release = request.find_release(model).filter(|release| release.digest == image.digest);
     let image = release.unwrap_or(image);
     check_approval(model, request, write, &image)?;
+    // A rival can mark the release after this process has read the mark.
+    let has_rival = matches!(request.promotion.meanwhile, ConcurrentEvent::Rival { .. });
+    require!(
+        request.has(PromoteOption::AllowRollback) || has_rival || !model.is_marked(*place, digest, tag),
+        MarksHold,
+        "`{tag}` returned to the marked {image}"
+    );
 
     let check_move_from = |reference: &str| {
         let holder = model.find_image(*place, reference).map(|holder| holder.beside_promoted(&image));
@@ -87,6 +96,43 @@ fn check_approval(model: &Model, request: &Request<'_>, write: &TagWrite, image:
             OnlyApprovedWrites,
             "`{tag}` was written for {image}, but the release log lacks c{}",
             position.commit.0
+        );
+    }
+    Ok(())
+}
+
+/// Checks the marks after an undisturbed rollback.
+pub fn check_marks_of_rollback(
+    before: &Model,
+    after: &Model,
+    request: &Request<'_>,
+    outcome: &Outcome,
+) -> CheckResult {
+    let Some(release) = request.find_release(before) else { return Ok(()) };
+    if !request.has(PromoteOption::AllowRollback) || !outcome.is_success() || outcome.fault.is_some() {
+        return Ok(());
+    }
+
+    for TagWrite { place, tag, .. } in &outcome.tag_writes {
+        let list_images = |digest: &str| -> BTreeSet<&str> {
+            after.repository(*place).find(digest).into_iter().flat_map(|index| index.children()).collect()
+        };
+        let Some(left) = before.find_image(*place, tag).map(|left| left.beside_promoted(&release)) else {
+            continue;
+        };
+        let is_newer = !left.is_withdrawn_for(tag)
+            && left.completeness == Completeness::All
+            && matches!(left.as_holder(tag), Holder::Release(held) if held > release.fit_tag(tag))
+            && list_images(&left.digest) != list_images(&release.digest);
+        require!(
+            !is_newer || after.is_marked(*place, &left.digest, tag),
+            MarksHold,
+            "`{tag}` left {left} without a mark"
+        );
+        require!(
+            tag == "staging" || !after.is_marked(*place, &release.digest, tag),
+            MarksHold,
+            "{release} keeps its mark"
         );
     }
     Ok(())

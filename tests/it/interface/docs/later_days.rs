@@ -215,6 +215,7 @@ fn status_offers_no_cancelled_version() {
     assert!(reader.prepare("quorate status").contains("quorate promote"));
 
     reader.prepare(&blocks(&chapter("docs/guides/promote.md", "Cancel a version"), "sh")[0]);
+    reader.merge_policy();
     let status = reader.prepare("quorate status");
     assert!(!status.contains("quorate promote"), "{status}");
     reader.run_in_shell("quorate promote ghcr.io/acme/app:git-v1.5.0").exits(1);

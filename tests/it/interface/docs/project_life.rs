@@ -103,8 +103,8 @@ impl Project {
         maintainer.write("Dockerfile", "FROM scratch");
         maintainer.write(".gitignore", "result-*\nrebuild-*");
         maintainer.prepare(
-            "quorate init --offline --image ghcr.io/acme/app --pieces copies --public-key github.key.pub
-            quorate policy add-builder garnix --operator Garnix --public-key garnix.key.pub >> quorate.toml
+            "quorate init --offline --image ghcr.io/acme/app --pieces copies --public-key ../github.key.pub
+            quorate policy add-builder garnix --operator Garnix --public-key ../garnix.key.pub
             git add --all",
         );
         project.edit_policy("quorum = 1", "quorum = 2");
@@ -121,7 +121,7 @@ impl Project {
 
     fn send_public_key(&self, builder: &str) {
         let file = format!("{}.key.pub", self.keys[builder]);
-        let destination = self.machines.join(MAINTAINER).join("app").join(&file);
+        let destination = self.machines.join(MAINTAINER).join(&file);
         fs::copy(self.machines.join(builder).join(&file), destination).unwrap();
     }
 
@@ -181,12 +181,20 @@ impl Project {
         assert_eq!(commands, text.matches("\n$ ").count(), "{text}");
     }
 
-    /// Follows a text that changes the policy. Returns the output of the preview, which the manual requires after each edit.
+    /// Follows a text that changes the policy by hand. Returns the output of the preview, which the manual requires after each edit.
     fn follow_with_preview(&mut self, text: &str, builder: &str) -> ProgramOutput {
         let (edit, push) = split_before(text, "Push the policy");
         self.follow(edit, builder);
         let preview = self.reader.run_in_shell(&blocks(&read(CHANGE_POLICY), "sh")[0]);
         self.follow(push, builder);
+        preview
+    }
+
+    /// Follows a text whose command edits the policy, and merges the change. Returns the output of the same preview.
+    fn follow_and_merge(&mut self, text: &str, builder: &str) -> ProgramOutput {
+        self.follow(text, builder);
+        let preview = self.enter(MAINTAINER).run_in_shell(&blocks(&read(CHANGE_POLICY), "sh")[0]);
+        self.reader.merge_policy();
         preview
     }
 
@@ -212,27 +220,21 @@ impl Project {
         self.release(broken);
 
         let (good_line, _) = good.rsplit_once('.').unwrap();
-        let names = [("1.5.0", broken), ("1.4.3", good), ("1.4", good_line), ("17db333bc050", "")];
-        self.follow_with_preview(&replace_names(&read(ROLLBACK), &names), BUILDER).exits(1);
+        let names = [("1.5.0", broken), ("1.4.3", good), ("1.4", good_line)];
+        self.follow_and_merge(&replace_names(&read(ROLLBACK), &names), BUILDER).exits(1);
         self.releases.insert(broken, ReleaseState::Withdrawn);
     }
 
     fn revoke_key(&mut self, builder: &'static str, new_key: &'static str) {
-        let old_key = self.keys.insert(builder, new_key).unwrap();
-        let names = [
-            ("garnix-2", new_key),
-            ("garnix\"", &format!("{builder}\"")),
-            ("Garnix", if builder == CI { "GitHub" } else { "Garnix" }),
-        ];
+        self.keys.insert(builder, new_key).unwrap();
+        let names = [("garnix-2", new_key), ("garnix --", &format!("{builder} --"))];
         let steps = replace_names(&chapter(CHANGE_POLICY, "Revoke a stolen key"), &names);
         let (steps, _) = split_before(&steps, "### Vote again");
         let (revocation, steps) = split_before(steps, "### Add the new key");
         let (generation, steps) = split_before(steps, "**The maintainer**");
-        let (edit, steps) = split_before(steps, "If the builder already has `keys`");
 
         // The stolen key stops counting before a new key exists.
-        let revoked = self.enter(MAINTAINER).revoke_builder(revocation, builder);
-        self.follow_with_preview(revocation, builder).exits(1);
+        self.follow_and_merge(revocation, builder).exits(1);
         for state in self.releases.values_mut().filter(|state| **state == ReleaseState::Approved) {
             *state = ReleaseState::LacksRevokedVote;
         }
@@ -240,16 +242,7 @@ impl Project {
 
         self.follow(generation, builder);
         self.send_public_key(builder);
-        let edit = self.enter(MAINTAINER).paste_public_keys(edit, old_key, new_key);
-        if old_key == builder {
-            self.follow(&edit, builder);
-        } else {
-            let old_pem = self.reader.read(&format!("{old_key}.key.pub"));
-            let entries = edit.split_once("keys = [").unwrap().1.split(']').next().unwrap();
-            self.edit_policy(&format!("{{ key = \"\"\"\n{old_pem}\"\"\" }}"), entries);
-            self.edit_policy(&revoked, "");
-        }
-        self.follow_with_preview(steps, builder).exits(3).notes("neither policy approves");
+        self.follow_and_merge(steps, builder).exits(0);
         self.assert_verdicts();
     }
 

@@ -222,21 +222,9 @@ impl Reader {
         text.replace(shown, printed)
     }
 
-    /// Gives the old and the new key in a text the contents of these files, which are named without `.key.pub`.
-    pub(super) fn paste_public_keys(&self, text: &str, old: &str, new: &str) -> String {
-        let [old, new] = [old, new].map(|name| {
-            self.read(&format!("{name}.key.pub")).split("-----").nth(2).unwrap().trim().to_owned()
-        });
-        text.replace("OLD_KEY…", &old).replace("NEW_KEY…", &new)
-    }
-
-    /// Adds the line of a text that revokes a whole builder to the policy. Returns that line.
-    pub(super) fn revoke_builder(&self, text: &str, builder: &str) -> String {
-        let line = text.split('`').find(|span| span.starts_with("revoked = ")).unwrap();
-        let name = format!("name = \"{builder}\"\n");
-        let policy = self.read("quorate.toml").replace(&name, &format!("{name}{line}\n"));
-        self.write("quorate.toml", policy.trim_end());
-        format!("{line}\n")
+    /// The step "merge the change", in a project without reviews.
+    pub(super) fn merge_policy(&self) {
+        self.prepare("git commit --quiet --message policy quorate.toml\ngit push --quiet");
     }
 
     pub(super) fn read(&self, name: &str) -> String {

@@ -227,26 +227,21 @@ fn make_each_policy_change(page: &str) -> usize {
     let preview = blocks(&read(page), "sh").remove(0);
 
     let changes = [
-        ("Revoke a stolen key", "cp ../garnix-2.key.pub ."),
-        ("Replace a key", "quorate key generate ../garnix-2.key; cp ../garnix-2.key.pub ."),
+        ("Revoke a stolen key", ""),
+        ("Replace a key", "quorate key generate ../garnix-2.key"),
         ("Add a platform", ""),
         ("Move to another registry", ""),
     ];
     let make_change = |(heading, steps_before_edit)| {
         let mut reader = Reader::after_releases(&["1.4.2"]);
-        let steps = chapter(page, heading);
-        let (introduction, edit) = split_before(&steps, "```toml");
-        if introduction.contains("`revoked = ") {
-            reader.revoke_builder(introduction, "garnix");
-        }
-        let mut commands = reader.follow(introduction);
         reader.prepare(steps_before_edit);
-        let edit = if edit.contains("PUBLIC KEY") {
-            reader.paste_public_keys(edit, "garnix", "garnix-2")
-        } else {
-            edit.to_owned()
-        };
-        commands += reader.follow(&edit);
+        let steps = chapter(page, heading);
+        let (edit, votes) = steps.split_once("### Vote again").unwrap_or((&steps, ""));
+        let mut commands = reader.follow(edit);
+        if !votes.is_empty() {
+            reader.merge_policy();
+            commands += reader.follow(votes);
+        }
 
         // `main` may have the change by now, but the git tag has the policy from before.
         reader.prepare(&format!(
@@ -274,6 +269,7 @@ fn sign_and_waive_dissent(page: &str) -> usize {
 fn roll_back_and_release_fix(page: &str) -> usize {
     let mut reader = Reader::after_releases(&["1.4.3", "1.5.0"]);
     let commands = reader.follow(&read(page));
+    reader.merge_policy();
 
     reader.run_step("quorate promote ghcr.io/acme/app:git-v1.5.0\n…(withdrawn)…\n# exit code 1");
     assert_latest(&reader, "1.4.3");
@@ -289,6 +285,7 @@ fn roll_back_and_release_fix(page: &str) -> usize {
 fn a_promotion_after_the_withdrawal_replaces_the_rollback() {
     let mut reader = Reader::after_releases(&["1.4.3", "1.5.0"]);
     reader.follow(&chapter(ROLLBACK, "Withdraw a release"));
+    reader.merge_policy();
 
     reader.run_step("quorate promote ghcr.io/acme/app:1.4.3\n…the withdrawn release…`1.5`,…`1.5.0`…");
     assert_latest(&reader, "1.4.3");

@@ -173,8 +173,8 @@ votes are needed for git ref refs/tags/v1.1.0, commit 1cb7117a307d
   publishes the release. If the votes are in another repository, such as the
   origin of a mirror, add `--votes-from REPOSITORY`
 
-to give `1.1.0` up, withdraw it. This command prints the lines for the policy
-  (if the policy is already changed, push and fetch it):
+to give `1.1.0` up, withdraw it. This command edits the policy (if the policy is
+  already changed, push and fetch it):
 quorate policy withdraw server2.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 ✓ promoted  server1.example/acme/public

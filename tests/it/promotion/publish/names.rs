@@ -132,6 +132,7 @@ fn a_second_name_undoes_no_rollback() {
         .map(|name| project.release_as(&format!("refs/tags/{name}"), &format!("{name},latest")));
     project.publish(0, &[]);
     project.roll_back("v1.4.2", "latest");
+    project.end_public_marks();
     project.force_build_tag(&broken, "v1.5.0-lts");
 
     project.run(&[]).exits(1).shows(snapbox::str![[r#"
@@ -153,8 +154,8 @@ if the project has moved `latest` after 1.5.0 was published, follow it:
 quorate promote server1.example/acme/public@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --expect-commit 5f9eb5c22348713f982523fe516b3cd05c8f6ba6 --tag latest
 
-if you have rolled back `latest`, withdraw 1.5.0. This command prints the lines
-  for the policy (if the policy is already changed, push and fetch it):
+if you have rolled back `latest`, withdraw 1.5.0. This command edits the policy
+  (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/public@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 versions: 2 in git, 2 in server2.example/acme/app
@@ -178,8 +179,7 @@ fn a_second_name_chooses_no_successor_of_a_withdrawn_release() {
     let [oldest, _, broken] = ["v1.0.0", "v1.4.2", "v1.5.0"]
         .map(|name| project.release_as(&format!("refs/tags/{name}"), &format!("{name},latest")));
     project.publish(0, &[]);
-    let withdrawal = project.operate(&["policy", "withdraw", &project.public_image("v1.5.0")]).exits(0);
-    project.extend_public_policy(&withdrawal.stdout);
+    project.operate(&["policy", "withdraw", &project.public_image("v1.5.0")]).exits(0);
     for tag in ["lts-1.0.0", "latest"] {
         project.force_build_tag(&oldest, tag);
     }

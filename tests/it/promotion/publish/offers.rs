@@ -205,11 +205,28 @@ fn the_note_after_a_rollback_ends_with_the_next_release_of_the_line() {
 }
 
 #[test]
+fn a_publisher_obeys_only_its_own_marks() {
+    let project = Project::start(VERSION_RULES);
+    let [_, broken] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    project.env.quorate(&["promote", &project.env.reference("1.0.0"), "--allow-rollback"]).exits(0);
+    project.force_build_tag(&broken, "latest");
+    project.publish(0, &[]);
+    project.assert_public(&[("latest", Some(&broken))]);
+
+    project.roll_back("1.0.0", "latest");
+    project.publish_nothing(0, &["--all"]);
+    let fix = project.release("1.0.1");
+    project.publish(0, &[]);
+    project.assert_public(&[("1.1.0", Some(&broken)), ("latest", Some(&fix))]);
+}
+
+#[test]
 fn no_backport_and_no_idle_run_undoes_a_rollback() {
     let project = Project::start(VERSION_RULES);
     let [good, _] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
     project.publish(0, &[]);
     project.roll_back("1.0.0", "latest");
+    project.end_public_marks();
     assert_eq!(list_marks(&project.publish_nothing(1, &["--all"])), ["latest behind"]);
 
     let backport = project.release("1.0.1");
@@ -286,6 +303,8 @@ fn a_lower_environment_gets_only_its_own_tag() {
     assert_eq!(list_offers(&project.publish(0, &STAGING)), ["1.2.0 published"]);
 
     project.roll_back("1.0.0", "staging");
+    project.publish_nothing(0, &STAGING);
+    project.end_public_marks();
     let report = project.publish_nothing(1, &STAGING);
     assert_eq!(list_offers(&report), ["staging skipped may-undo-rollback"]);
     assert_eq!(list_marks(&report), ["staging behind"]);

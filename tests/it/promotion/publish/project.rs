@@ -183,7 +183,11 @@ impl Project {
         self.operate(&["promote", &self.public_image(version), "--tag", tag, "--allow-rollback"]).exits(0);
     }
 
-    /// Runs a printed command. The lines of a withdrawal are added to the policy.
+    pub(super) fn end_public_marks(&self) {
+        TestEnv::end_rollback_marks_in(&self.registry.host(), PUBLIC_PATH);
+    }
+
+    /// Runs a printed command. Printed lines of a withdrawal are added to the policy.
     pub(super) fn follow(&self, remedy: &Value) {
         let command = remedy["command"].as_str().unwrap();
         if let Some(lines) = command.strip_prefix("printf ") {
@@ -191,10 +195,7 @@ impl Project {
         }
 
         let words: Vec<_> = command.split(' ').skip(1).collect();
-        let output = self.operate(&words).exits(0);
-        if words.starts_with(&["policy", "withdraw"]) {
-            self.extend_public_policy(&output.stdout);
-        }
+        self.operate(&words).exits(0);
     }
 
     /// One run. Afterwards, the registries have only its requests.

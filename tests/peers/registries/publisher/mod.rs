@@ -127,7 +127,7 @@ fn play_eleven_steps(project: &mut PublishedProject) {
     // 9. The project gives up that version, and the operator rolls back.
     project.git(&["tag", "--delete", "v1.4.0"]);
     project.roll_back("1.3.0");
-    assert_prints(&project.publish_nothing(1, &late), "quorate policy withdraw");
+    project.publish_nothing(0, &late);
 
     // 10. The operator withdraws the release.
     project.withdraw(&format!("{}:1.4.1", project.public));
@@ -145,7 +145,7 @@ fn play_eleven_steps(project: &mut PublishedProject) {
     assert_public(project, &[("1.5.0", Some(&corrected)), ("1.50.0", None), ("1.50", None)]);
 
     project.roll_back("1.3.0");
-    assert_prints(&project.publish_nothing(1, &late), "withdraw 1.5.0");
+    project.publish_nothing(0, &late);
 }
 
 /// Releases and publishes one version for each number, in lines of three.
@@ -294,7 +294,7 @@ fn withdraw_before_publication(project: &mut PublishedProject) {
     project.publish(0, &good).notes("`1.1.0` is skipped: the release is withdrawn");
     assert_public(project, &[("1.1.0", None)]);
 
-    project.write_publisher_policy("");
+    project.write_publisher_policy();
     project.publish(0, &broken);
 
     // Users get a published release until the operator moves the tag.

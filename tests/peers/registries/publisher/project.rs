@@ -95,7 +95,7 @@ impl PublishedProject {
         }
         project.git(&["init", "--quiet", "--initial-branch", "main"]);
         project.write_ci_policy(&project.build);
-        project.write_publisher_policy("");
+        project.write_publisher_policy();
         // The token service has one account, which the user also needs to pull.
         for file in ["publisher/auth.json", "user/config.json"] {
             fs::write(project.ci.path(file), project.public_login()).unwrap();
@@ -119,23 +119,23 @@ impl PublishedProject {
         server.auth_json().replace(server.host(), &front.host())
     }
 
-    fn format_policy(&self, repository: &str, names: &str, withdrawals: &str) -> String {
+    fn format_policy(&self, repository: &str, names: &str) -> String {
         let current = fs::read_to_string(self.ci.path("quorate.toml")).unwrap();
         let builders = &current[current.find("[[builder]]").unwrap()..];
         format!(
             "version = 1\n[[image]]\nrepository = \"{repository}\"\n{names}\n\
-             platforms = [\"linux/amd64\", \"linux/arm64\"]\nquorum = 2\n{}\n{withdrawals}\n{builders}",
+             platforms = [\"linux/amd64\", \"linux/arm64\"]\nquorum = 2\n{}\n{builders}",
             self.rules
         )
     }
 
     pub(super) fn write_ci_policy(&self, repository: &str) {
-        fs::write(self.ci.path("quorate.toml"), self.format_policy(repository, "", "")).unwrap();
+        fs::write(self.ci.path("quorate.toml"), self.format_policy(repository, "")).unwrap();
     }
 
-    pub(super) fn write_publisher_policy(&self, withdrawals: &str) {
+    pub(super) fn write_publisher_policy(&self) {
         let names = format!("names = [\"{}\", \"{}\"]", self.public, self.build);
-        let policy = self.format_policy(&self.public, &names, withdrawals).replace("key = \"", "key = \"../");
+        let policy = self.format_policy(&self.public, &names).replace("key = \"", "key = \"../");
         fs::write(self.ci.path("publisher/quorate.toml"), policy).unwrap();
     }
 
@@ -298,9 +298,7 @@ impl PublishedProject {
     }
 
     pub(super) fn withdraw(&self, image: &str) {
-        self.write_publisher_policy(
-            &self.run_as_operator(&["policy", "withdraw", image, "--reason", "broken"]),
-        );
+        self.run_as_operator(&["policy", "withdraw", image, "--reason", "broken"]);
     }
 
     pub(super) fn roll_back(&self, version: &str) {

@@ -79,9 +79,9 @@ fn rotate_key(project: &mut Project<'_>) {
 fn revoke_stolen_key(project: &mut Project<'_>) {
     project.run("key generate github-2.key").exits(0);
     project.keys[0] = "github-2";
-    let revoked = find_in_guide(r#"{ key = "OLD"#).replace("OLD", "github.key");
-    let line = format!(r#"keys = [{revoked}, {{ key = "github-2.key.pub" }}]"#);
-    project.env.edit_policy(r#"key = "github.key.pub""#, &line);
+    let replace =
+        find_in_guide("quorate policy replace-key garnix").replace("../", "").replace("garnix", "github");
+    project.run(&replace).exits(0);
 
     project.verify("latest").exits(1);
     project.vote(project.newest(), "github").notes("key-compromised");
@@ -162,8 +162,8 @@ fn remove_builder(project: &mut Project<'_>) {
 
 fn roll_back(project: &mut Project<'_>) {
     let older = &project.releases[project.releases.len() - 2].version;
-    let dry_run = find_in_guide("quorate promote ghcr.io/acme/app:1.4.3 --allow-rollback --dry-run")
-        .replace("ghcr.io/acme/app:1.4.3", &project.image(older));
+    let dry_run = find_in_guide("quorate promote 1.4.3 --allow-rollback --dry-run")
+        .replace("1.4.3", &project.image(older));
     project.run(&dry_run).exits(0);
     project.run(&dry_run.replace(" --dry-run", "")).exits(0);
     project.assert_latest(older);
@@ -171,9 +171,7 @@ fn roll_back(project: &mut Project<'_>) {
 
 fn withdraw(project: &mut Project<'_>) {
     let withdrawn = project.releases.pop().unwrap();
-    let lines =
-        project.run(&format!("policy withdraw {}", project.image(&withdrawn.version))).exits(0).stdout;
-    project.env.write("quorate.toml", project.policy() + &lines);
+    project.run(&format!("policy withdraw {}", project.image(&withdrawn.version))).exits(0);
 
     project.verify("latest").exits(1).notes("`quorate status`");
     let status = project.run("status -o json").exits(0).json();

@@ -123,9 +123,8 @@ impl<'a> Project<'a> {
     /// Adds a builder that casts no votes.
     pub(super) fn add_builder(&self, name: &str) {
         self.run(&format!("key generate {name}.key")).exits(0);
-        let builder =
-            self.run(&format!("policy add-builder {name} --operator {name} --public-key {name}.key.pub"));
-        self.env.write("quorate.toml", format!("{}\n{}\n", self.policy(), builder.exits(0).stdout));
+        self.run(&format!("policy add-builder {name} --operator {name} --public-key {name}.key.pub"))
+            .exits(0);
     }
 
     /// Builds, pushes and assembles the next version.

@@ -66,10 +66,19 @@ impl TestEnv {
         self.write_policy(policy.replacen(from, to, 1));
     }
 
-    /// Adds the lines that `policy withdraw` prints for a release.
+    /// Withdraws all images of a release, with the lines that `policy withdraw` prints in a folder without a policy.
     #[track_caller]
     pub fn withdraw(&self, release: &Release) {
-        self.add_rules(&self.quorate(&["policy", "withdraw", &release.reference]).exits(0).stdout);
+        self.add_rules(&self.print_withdrawal(&release.reference));
+    }
+
+    #[track_caller]
+    pub fn print_withdrawal(&self, image: &str) -> String {
+        let folder = tempfile::tempdir().unwrap();
+        let mut command = self.command(&["policy", "withdraw", image]);
+        crate::ProgramOutput::from_command(command.current_dir(folder.path()).env_remove("QUORATE_POLICY"))
+            .exits(0)
+            .stdout
     }
 
     /// Creates a git repository with the policy, its keys and the trusted root, and returns the folder of a clone.

@@ -27,6 +27,31 @@ impl TestEnv {
         (answer.status == 200).then(|| image::digest(&answer.body))
     }
 
+    /// Ends the marks of rollbacks, which leaves the state after a rollback by another tool.
+    pub fn end_rollback_marks(&self) {
+        Self::end_rollback_marks_in(&self.host(), "acme/app");
+    }
+
+    pub fn end_rollback_marks_in(host: &str, repository: &str) {
+        let listed = client::send(host, "GET", &format!("/v2/{repository}/tags/list"), &[], &[]).unwrap();
+        let listed: Value = serde_json::from_slice(&listed.body).unwrap();
+        let tags = listed["tags"].as_array().unwrap().iter().filter_map(Value::as_str);
+        let marks: Vec<_> = tags.filter(|tag| tag.contains(".rollback-")).collect();
+        assert!(!marks.is_empty(), "{listed}");
+
+        for tag in marks {
+            let stored = client::get_manifest(host, repository, tag).unwrap();
+            let mut mark: Value = serde_json::from_slice(&stored.body).unwrap();
+            mark["annotations"]["dev.quorate.rollback.tags"] = "-".into();
+            let (path, headers) =
+                (format!("/v2/{repository}/manifests/{tag}"), [("content-type", image::MANIFEST)]);
+            assert_eq!(
+                client::send(host, "PUT", &path, &headers, mark.to_string().as_bytes()).unwrap().status,
+                201
+            );
+        }
+    }
+
     /// Points `tag` to the index or image of `target`, which is another tag or a digest.
     #[track_caller]
     pub fn move_tag_by_hand(&self, tag: &str, target: &str) {

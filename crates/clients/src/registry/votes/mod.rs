@@ -6,5 +6,6 @@ pub(super) mod bundles;
 pub(super) mod new_bundles;
 pub(super) mod parsed_votes;
 pub(super) mod referrers_tag;
+mod rollback_marks;
 pub(super) mod tagged_artifacts;
 mod vote_tags;

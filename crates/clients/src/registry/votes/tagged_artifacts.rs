@@ -141,10 +141,19 @@ impl Registry {
         manifest: &Manifest,
     ) -> Result<Tag, RegistryError> {
         let tag = artifact_tag(image, suffix)?;
-        self.push_parts(repository, list_inline_parts(manifest)).await?;
-        self.replace_tag(repository, AttachmentTag::new(&tag)?, manifest).await?;
-        self.read_artifact_back(repository, &tag, manifest).await?;
+        self.replace_tagged_artifact(repository, &tag, manifest).await?;
         Ok(tag)
+    }
+
+    pub(super) async fn replace_tagged_artifact(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        manifest: &Manifest,
+    ) -> Result<(), RegistryError> {
+        self.push_parts(repository, list_inline_parts(manifest)).await?;
+        self.replace_tag(repository, AttachmentTag::new(tag)?, manifest).await?;
+        self.read_artifact_back(repository, tag, manifest).await
     }
 
     /// Registries require all blobs of a manifest, even if their data is inlined.

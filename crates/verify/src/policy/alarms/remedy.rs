@@ -25,6 +25,8 @@ pub struct Alarm<'a> {
     pub has_newer_alarm: bool,
     /// The result of [`CheckedTag::precedes_each_quorum`].
     pub precedes_each_quorum: bool,
+    /// Whether it also precedes a release that has lost its quorum by a revocation.
+    pub precedes_revoked_quorum: bool,
     /// `None` if each withdrawal of the image would end an approved release.
     pub withdrawal: Option<SafeWithdrawal>,
     /// Whether `publish` fills the repository. Its owner may have no key that votes, and a run offers a removed tag again.
@@ -152,10 +154,16 @@ impl Alarm<'_> {
             Some(ReleaseBeforeRevocation::LackedVotes) => self.precedes_each_quorum,
             None => false,
         };
+        // Until the revocation, a newer release with the quorum has shown that this one is history.
+        let is_from_before_second_builder = !self.is_public_copy
+            && self.has_votes
+            && self.precedes_revoked_quorum
+            && self.tag.refusal.as_ref().is_some_and(|image| image.cause == RefusalCause::TooFewVotes(None));
 
         match remedy.rank() {
             RemedyRank::LastResort | RemedyRank::Detour if is_ended_by_vote => RemedyRank::Needless,
             RemedyRank::LastResort if can_replace_vote && may_be_release => RemedyRank::Needless,
+            RemedyRank::LastResort if is_from_before_second_builder => RemedyRank::Needless,
             rank => rank,
         }
     }

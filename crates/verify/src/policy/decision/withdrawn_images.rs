@@ -43,7 +43,7 @@ pub struct ReleaseImages {
 /// A withdrawal that ends no other approved release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SafeWithdrawal {
-    /// The configurations of all images, which `policy withdraw` prints.
+    /// The configurations of all images, which `policy withdraw` lists.
     Images,
     /// Only this index. Another release can have its images, as 1.0.0 does if 1.0.1 only adds a platform.
     Index(Digest),
@@ -57,6 +57,11 @@ impl ReleaseImages {
 
     pub fn from_manifests(index: Digest, manifests: impl IntoIterator<Item = Digest>) -> Self {
         Self { index, parts: manifests.into_iter().collect() }
+    }
+
+    /// Whether the release has this manifest or configuration.
+    pub fn contains(&self, part: &Digest) -> bool {
+        self.parts.contains(part)
     }
 
     /// The widest withdrawal of this release that ends none of the `approved` releases. `None` if one of them has the same index.

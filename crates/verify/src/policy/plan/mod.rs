@@ -1,6 +1,7 @@
 //! The plan of a promotion: what happens to each tag, given the images that the tags name now.
 
 pub mod adoption;
+pub mod candidate_search;
 pub mod ceilings;
 pub(crate) mod compared_release;
 pub mod forge_tags;
@@ -12,6 +13,7 @@ pub mod planner;
 pub mod previous_release;
 pub mod publisher;
 pub mod release_tags;
+pub mod rollback_mark;
 pub mod scheduled_job;
 pub mod tag_names;
 
@@ -22,6 +24,7 @@ use quorate_types::reason::Reason;
 
 use self::adoption::AdoptedImage;
 use self::moves::{CurrentTagTarget, ExpectedTagTarget, MoveAllowances, TagMove};
+use self::rollback_mark::MarkState;
 use super::decision::approval::{Approval, TagSearchScope};
 use super::decision::refusal::Refusal;
 use super::model::tag::TagKind;
@@ -49,12 +52,21 @@ pub struct CurrentTag {
     pub higher_version_tag: Option<Tag>,
     /// With [`AdoptedImage::Previous`]: the tag of the previous version, if it points to the same image without votes.
     pub previous_version_tag: Option<Tag>,
+    /// Whether a rollback keeps this tag away from the promoted release.
+    pub mark: MarkState,
 }
 
 impl CurrentTag {
     /// A tag whose image has not been compared with any version tag.
     pub fn new(tag: Tag, kind: TagKind, target: CurrentTagTarget) -> Self {
-        Self { tag, kind, target, higher_version_tag: None, previous_version_tag: None }
+        Self {
+            tag,
+            kind,
+            target,
+            higher_version_tag: None,
+            previous_version_tag: None,
+            mark: MarkState::Unmarked,
+        }
     }
 }
 
@@ -78,7 +90,7 @@ pub enum TagStep {
     WriteNewer(TagMove, Tag),
     /// The tag stays, and the promotion can still succeed.
     Skip(Refusal),
-    /// The tag stays, because the search for a newer release has no result.
+    /// The tag stays, because the search for a newer release has no result, or the mark of a rollback cannot be read.
     SearchIncomplete,
     /// A rule forbids the move, so no tag is written.
     Refuse(Refusal),
@@ -142,7 +154,7 @@ pub fn plan_tags(
 
 /// The step for a tag that belongs to a newer release than the promoted one.
 ///
-/// A registry keeps no record of a rollback. So if the tag is on an approved release, a person may have taken it from the newer
+/// Another tool leaves no mark of a rollback. So if the tag is on an approved release, a person may have taken it from the newer
 /// one. The same holds for the last release before the first vote.
 fn plan_move_to_newer_release(current: &CurrentTag, tag_move: TagMove, newer: &Tag) -> TagStep {
     let may_be_rolled_back =
@@ -158,7 +170,7 @@ fn plan_move_to_newer_release(current: &CurrentTag, tag_move: TagMove, newer: &T
 
 /// The step for a tag if no newer release exists.
 fn plan_step_by_rules(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> TagStep {
-    let CurrentTag { tag, kind, target: before, higher_version_tag, previous_version_tag } = current;
+    let CurrentTag { tag, kind, target: before, higher_version_tag, previous_version_tag, mark } = current;
     let expected = options.expected_targets.get(tag).copied().unwrap_or_default();
     let adopt = before.other_digest().filter(|digest| {
         previous_version_tag.is_some() || options.adopted.contains(&AdoptedImage::Digest(*digest))
@@ -174,8 +186,14 @@ fn plan_step_by_rules(approval: &Approval, current: &CurrentTag, options: &TagMo
         return TagStep::Refuse(Refusal { reason: Reason::TagUnverified, detail });
     }
 
+    let obeys_mark = *kind != TagKind::Immutable && !options.allow_rollback;
     match tag_move {
         Ok(TagMove::Keep) => TagStep::Keep,
+        Ok(_) if obeys_mark && *mark == MarkState::Unreadable => TagStep::SearchIncomplete,
+        Ok(_) if obeys_mark && *mark == MarkState::Marked => {
+            let detail = "this release was rolled back".to_owned();
+            TagStep::Refuse(Refusal { reason: Reason::TagRolledBack, detail })
+        }
         Ok(tag_move) => TagStep::Write(tag_move),
         Err((reason, detail)) if reason.only_skips_tag() => TagStep::Skip(Refusal { reason, detail }),
         Err((reason, detail)) => TagStep::Refuse(Refusal { reason, detail }),

@@ -8,7 +8,7 @@ use quorate_types::oci::{Digest, Tag};
 
 use crate::policy::decision::approval::{Approval, TagSearchScope};
 
-/// The search is given up after this many tags. Tags of withdrawn releases do not count.
+/// The search is given up after this many tags. Tags of withdrawn and rolled-back releases do not count.
 pub const MAX_RIVAL_TAGS: usize = 32;
 
 /// A search that must end before a tag is written.
@@ -34,6 +34,8 @@ pub enum RivalImage<T> {
     Withdrawn(Digest),
     /// The release is above the [ceiling](super::ceilings) of the tag.
     TooNew(Digest),
+    /// The mark of a rollback keeps the tag away from the release.
+    RolledBack(Digest),
     Unapproved(Digest),
     /// The votes approve the image, and the release logs have it.
     Release(Box<Approval>, T),
@@ -120,7 +122,7 @@ impl<'a, T> NewestReleaseSearch<'a, T> {
                     self.unapproved_tags.push(rival);
                 }
             }
-            RivalImage::Withdrawn(digest) | RivalImage::TooNew(digest) => {
+            RivalImage::Withdrawn(digest) | RivalImage::TooNew(digest) | RivalImage::RolledBack(digest) => {
                 self.is_unapproved_by_digest.insert(digest, false);
             }
             RivalImage::Unapproved(digest) => {

@@ -1,6 +1,6 @@
 //! The tags that a plan gives one release, and what they show about its earlier promotions.
 //!
-//! A promotion writes version tags first, and a rollback leaves no record. So if a released version lacks a tag such as
+//! A promotion writes version tags first, and a rollback by another tool leaves no mark. So if a released version lacks a tag such as
 //! `latest`, nothing shows whether its promotion was interrupted, or whether a person has rolled the tag back.
 
 use std::collections::BTreeMap;

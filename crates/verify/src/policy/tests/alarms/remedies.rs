@@ -32,6 +32,7 @@ fn choose_remedies(
         is_from_before_votes: false,
         has_newer_alarm: false,
         precedes_each_quorum: false,
+        precedes_revoked_quorum: false,
         withdrawal: Some(SafeWithdrawal::Images),
         is_public_copy: false,
     };
@@ -282,6 +283,7 @@ fn a_release_that_only_the_log_lacks_is_submitted_and_keeps_its_tags() {
             is_from_before_votes: false,
             has_newer_alarm: false,
             precedes_each_quorum: false,
+            precedes_revoked_quorum: false,
             withdrawal: Some(SafeWithdrawal::Images),
             is_public_copy: false,
         };

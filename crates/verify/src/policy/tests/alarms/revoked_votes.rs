@@ -43,6 +43,7 @@ fn list_remedies(lines: &str, tag: &str, image: &SampleImage, change: fn(&mut Al
         is_from_before_votes: false,
         has_newer_alarm: false,
         precedes_each_quorum: false,
+        precedes_revoked_quorum: false,
         withdrawal: None,
         is_public_copy: false,
     };
