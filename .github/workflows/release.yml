@@ -38,9 +38,13 @@ on:
       release:
         description: >-
           The image tag of an existing release to promote again. The workflow then assembles nothing. After a
-          withdrawal, this moves `latest` to the newest valid release
+          withdrawal, this moves `latest` to the newest valid release. The run fails unless `latest` ends on this release
         type: string
         default: ""
+      roll-back:
+        description: With `release`, lets tags such as `latest` move back from a newer release, and keeps them away from it
+        type: boolean
+        default: false
       late-votes:
         description: >-
           For a scheduled run. The workflow assembles nothing, and promotes each approved version that has a git tag and
@@ -426,6 +430,8 @@ jobs:
           page-url: ${{ inputs.page-url }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
+        env:
+          QUORATE_ALLOW_ROLLBACK: ${{ inputs.release != '' && inputs.roll-back && 'true' || 'false' }}
       - if: failure() && needs.assemble.outputs.advice != ''
         env:
           ADVICE: ${{ needs.assemble.outputs.advice }}
@@ -499,3 +505,16 @@ jobs:
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
           to-username: ${{ secrets.COPY_USERNAME || github.actor }}
           to-password: ${{ secrets.COPY_PASSWORD }}
+        env:
+          QUORATE_ALLOW_ROLLBACK: ${{ inputs.release != '' && inputs.roll-back && 'true' || 'false' }}
+      # Otherwise, a later job would deploy another release than the one that a person has entered.
+      - name: Check that the entered release has all its tags
+        if: inputs.release != ''
+        env:
+          RESULT: ${{ steps.promote.outputs.json }}
+        run: |
+          others="$(jq -r '[.tags[] | select(.action == "skipped") | .tag] | join(", ")' <<<"$RESULT")"
+          if [ -n "$others" ]; then
+            echo "::error title=quorate::The promotion and any copy have finished, but $others names another release. To move back to this release, start the workflow again with \`roll-back\`"
+            exit 1
+          fi

@@ -14,6 +14,7 @@ if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
     >quorate-indexes/image
   source_tag=":${RELEASE%@*}"
   unset QUORATE_PROMOTE_REF
+  if [ "${ROLL_BACK-}" = true ]; then export QUORATE_ALLOW_ROLLBACK=true; fi
 fi
 if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
 # Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS [late]
@@ -37,6 +38,18 @@ promote_release() {
   fi
   quorate promote ${tags:+"--tag=$tags"} "${options[@]}" "--to=$QUORATE_JOB_COPY_TO" -- "$1"
 }
+# Fails if a tag such as `latest` names another release than the one that a person has entered: check_entered_release IMAGE
+check_entered_release() {
+  local plan
+  if [ -z "${QUORATE_JOB_MANUAL-}" ]; then return 0; fi
+  plan="$(quorate promote ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
+    "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} --expect-commit=any \
+    --dry-run --quiet --output=json -- "$1")" || return
+  if [[ $plan != *'"action": "skipped"'* ]]; then return 0; fi
+  echo "error: the promotion and any copy have finished, but a tag such as \`latest\` names another release" >&2
+  echo "hint: to move back to $RELEASE, also set the variable ROLL_BACK to \`true\`" >&2
+  return 1
+}
 late_votes() {
   QUORATE_POLICY="$QUORATE_JOB_POLICY" QUORATE_POLICY_DIGEST="$QUORATE_JOB_POLICY_DIGEST" \
     QUORATE_PROMOTE_TAG="$QUORATE_JOB_TAGS" QUORATE_ADOPT="${QUORATE_JOB_ADOPT:-${QUORATE_ADOPT-}}" \
@@ -50,7 +63,7 @@ for index in quorate-indexes/*; do
   repository="$QUORATE_JOB_REPOSITORY" has_index=yes
   if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
   image="$repository$source_tag@$(cat "$index")"
-  promote_release "$image" "$commit" "$QUORATE_JOB_TAGS" && continue
+  promote_release "$image" "$commit" "$QUORATE_JOB_TAGS" && check_entered_release "$image" && continue
   status=$?
   if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] && check_pending is-pending "$image"; then
     # A later job that only takes the artifacts of this job gets no digest.

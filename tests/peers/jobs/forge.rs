@@ -138,10 +138,14 @@ fn release_after_late_votes([gitea, modules, runner, node, bwrap, buildkit, ..]:
     project.finish_release(&scheduled, "1.1.0", ProjectRepository);
     project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.1", "1.1.0")]);
 
-    // After a rollback, a fix for the older version gets its vote late, and the next version gets a dissent.
-    project
-        .run_with_login(&["promote", &project.image("1.0.0"), "--tag=latest,1", "--allow-rollback"])
-        .exits(0);
+    let enter_release = |inputs: Value| gitea.start_workflow(REPOSITORY, "release-images.yml", &inputs);
+    let log = enter_release(json!({ "release": "1.0.0" })).wait_for_job("release", "failure");
+    assert_contains(&log, "error: the promotion has finished, but `latest` names another release");
+    project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.0", "1.0.0")]);
+    enter_release(json!({ "release": "1.0.0", "roll-back": "true" })).wait_for_job("release", "success");
+    project.assert_tags([("latest", "1.0.0"), ("1", "1.0.0"), ("1.1", "1.1.0")]);
+
+    // After the rollback, a fix for the older version gets its vote late, and the next version gets a dissent.
     let fix = project.push_pending_version("1.0.1");
     project.run_second_builder(&fix, ProjectRepository);
     let disputed = project.push_pending_version("1.2.0");
@@ -151,16 +155,10 @@ fn release_after_late_votes([gitea, modules, runner, node, bwrap, buildkit, ..]:
     assert_contains(&log, "a builder dissents about 1.2.0");
     assert!(!project.list_tags().contains(&"1.2.0".to_owned()));
     project.releases.insert("1.0.1", project.resolve(&fix));
-    project.assert_tags([("latest", "1.0.0"), ("1", "1.0.0"), ("1.0", "1.0.1")]);
+    project.assert_tags([("latest", "1.0.1"), ("1", "1.0.1"), ("1.1", "1.1.0")]);
 
-    // The rollback fails the job until the newer release is withdrawn too.
+    // The rollback lasts without a withdrawal of 1.1.0.
     project.withdraw(&disputed);
-    let log = project.start_late_job().wait_for_job("release", "failure");
-    assert_contains(&log, "1.1.0 is released, but lacks `1` and `latest`");
-    project.assert_tags([("latest", "1.0.0"), ("1", "1.0.0"), ("1.1", "1.1.0")]);
-
-    project.withdraw("1.1.0");
-    project.run_with_login(&["promote", &project.image("1.0.1")]).exits(0);
     project.start_late_job().wait_for_job("release", "success");
     project.assert_tags([("latest", "1.0.1"), ("1", "1.0.1"), ("1.0", "1.0.1")]);
 }
@@ -432,9 +430,7 @@ impl<'a> ForgeProject<'a> {
     }
 
     fn withdraw(&self, version: &str) {
-        let lines =
-            self.run(&["policy", "withdraw", &self.image(version), "--reason=a fault"]).exits(0).stdout;
-        self.write("quorate.toml", &(self.read("quorate.toml") + &lines));
+        self.run(&["policy", "withdraw", &self.image(version), "--reason=a fault"]).exits(0);
         self.push_changes("Withdraw a release");
     }
 

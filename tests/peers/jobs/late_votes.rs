@@ -37,6 +37,11 @@ enum Trigger<'a> {
     /// A release bot starts the jobs for this git tag.
     Bot(&'a str),
     Schedule,
+    /// A maintainer enters this release.
+    Manual {
+        release: &'a str,
+        roll_back: bool,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -85,7 +90,8 @@ impl<'a> Project<'a> {
         let policy = project.read("quorate.toml").replace("quorum = 1", "quorum = 2");
         let main_rule =
             policy[policy.find("[[image]]").unwrap()..policy.find("[[builder]]").unwrap()].to_owned();
-        project.write("quorate.toml", &format!("{policy}\n{}", project.run(&builder).exits(0).stdout));
+        project.write("quorate.toml", &policy);
+        project.run(&builder).exits(0);
         project.run(&[&init[..], &["--variant=cuda", "--build", BUILDS[1]]].concat()).exits(0);
 
         let names = format!("{}\"\nnames = [\"{repository}\"]", project.mirror.repository());
@@ -204,10 +210,7 @@ impl<'a> Project<'a> {
         assert_contains(&log, "9.0.0 is skipped");
         let [first, second] = ["1.0.0", "1.1.0"].map(|version| env.tag_digest(version).expect(&log));
         assert_eq!([env.tag_digest("latest"), env.tag_digest("latest-cuda")], [Some(second.clone()), None]);
-        assert_eq!(
-            ["1.0.0", "latest"].map(|tag| self.resolve_in_mirror(tag)),
-            [Some(first.clone()), Some(second)]
-        );
+        assert_eq!(["1.0.0", "latest"].map(|tag| self.resolve_in_mirror(tag)), [Some(first), Some(second)]);
         let index = quorate_bed::client::get_manifest(&env.host(), "acme/app", "latest").unwrap().body;
         let index: Value = serde_json::from_slice(&index).unwrap();
         assert_eq!(index["annotations"]["org.opencontainers.image.description"], "A shop; $HOME");
@@ -220,8 +223,9 @@ impl<'a> Project<'a> {
         run(Image::Main, Trigger::Bot("v1.1.0")).assert_passed();
         assert_eq!([env.tag_digest("11.0.0"), self.resolve_in_mirror("11.0.0")], [None, None]);
 
-        // After a rollback, a fix for the older version gets its vote late, and the next version gets a dissent.
-        self.run(&["promote", &env.reference("1.0.0"), "--tag=latest", "--allow-rollback"]).exits(0);
+        self.roll_back_by_workflow(&run);
+
+        // After the rollback, a fix for the older version gets its vote late, and the next version gets a dissent.
         for (version, result) in [("1.0.1", "builds/app"), ("1.2.0", "builds/app-cuda")] {
             self.tag(version);
             start_pending(Image::Main, version);
@@ -234,9 +238,31 @@ impl<'a> Project<'a> {
         let scheduled = run(Image::Main, Trigger::Schedule);
         assert!(!scheduled.has_passed, "{}", scheduled.log);
         assert_contains(&scheduled.log, "a builder dissents about 1.2.0");
-        assert_contains(&scheduled.log, "1.1.0 is released, but lacks `latest`");
         let fix = env.tag_digest("1.0.1").expect(&scheduled.log);
-        assert_eq!(["latest", "1.0", "1.2.0"].map(|tag| env.tag_digest(tag)), [Some(first), Some(fix), None]);
+        assert_eq!(
+            ["latest", "1.0", "1.2.0"].map(|tag| env.tag_digest(tag)),
+            [Some(fix.clone()), Some(fix), None]
+        );
+    }
+
+    /// `latest` is on 1.1.0, also in the mirror.
+    fn roll_back_by_workflow(&self, run: impl Fn(Image, Trigger<'_>) -> JobRun) {
+        let env = &self.checkout.env;
+        let assert_latest = |version: &str| {
+            let expected = Some(env.tag_digest(version).unwrap());
+            assert_eq!(
+                [env.tag_digest("latest"), self.resolve_in_mirror("latest")],
+                [expected.clone(), expected]
+            );
+        };
+
+        let plain = run(Image::Main, Trigger::Manual { release: "1.0.0", roll_back: false });
+        assert!(!plain.has_passed, "{}", plain.log);
+        assert_contains(&plain.log, "promotion and any copy have finished, but");
+        assert_latest("1.1.0");
+
+        run(Image::Main, Trigger::Manual { release: "1.0.0", roll_back: true }).assert_passed();
+        assert_latest("1.0.0");
     }
 }
 
@@ -279,10 +305,15 @@ fn release_on_github(act: &Path) {
         let (event, git_ref) = match trigger {
             Trigger::Bot(git_tag) => ("workflow_dispatch", format!("refs/tags/{git_tag}")),
             Trigger::Schedule => ("schedule", "refs/heads/main".to_owned()),
+            Trigger::Manual { .. } => ("workflow_dispatch", "refs/heads/main".to_owned()),
         };
+        let mut options = vec![event.to_owned(), format!("--env=GITHUB_REF={git_ref}")];
+        if let Trigger::Manual { release, roll_back } = trigger {
+            options.extend([format!("--input=release={release}"), format!("--input=roll-back={roll_back}")]);
+        }
         let file = checkout.path("repository").join(WORKFLOWS[image as usize]);
         let run =
-            checkout.run_for(&[event, "--env", &format!("GITHUB_REF={git_ref}")], file.to_str().unwrap());
+            checkout.run_for(&options.iter().map(String::as_str).collect::<Vec<_>>(), file.to_str().unwrap());
 
         // Artifacts belong to one run.
         fs::remove_dir_all(checkout.path("artifacts")).unwrap();
@@ -383,6 +414,14 @@ deploy:
                 "pipeline"
             }
             Trigger::Schedule => "schedule",
+            Trigger::Manual { release, roll_back } => {
+                gitlab.set("RELEASE", release);
+                gitlab.set("ROLL_BACK", &roll_back.to_string());
+                let pipeline = gitlab.create_pipeline(&project.checkout);
+                let run =
+                    pipeline.write_jobs(&format!("include: {}\n", FILES[0])).run(&["quorate:move-latest"]);
+                return JobRun { has_passed: run.has_passed, log: run.log };
+            }
         };
         // The variables of a child pipeline, as the printed trigger job passes them on.
         gitlab.set("CI_PIPELINE_SOURCE", if image == Image::Main { source } else { "parent_pipeline" });

@@ -17,8 +17,12 @@ on:
   workflow_dispatch:
     inputs:
       release:
-        description: Only after a withdrawal, the image tag of a valid release, such as __example_tag__. `__latest_tag__` moves at once
+        description: The image tag of a valid release, such as __example_tag__. The run fails unless `__latest_tag__` ends on it
         required: false
+      roll-back:
+        description: Move `__latest_tag__` back to that release, although a newer one is approved
+        type: boolean
+        default: false
 # A build can take the token of its job. Forgejo, and Gitea before 1.26, ignore this line: there, protect all branches and git tags.
 permissions: { contents: read }
 env: #if has_variables
@@ -87,6 +91,7 @@ jobs:
       CANDIDATE: __repository__:${{ github.event.inputs.release || format('__commit_prefix__{0}', github.sha) }}
       COMMIT: ${{ github.event.inputs.release && 'any' || github.sha }}
       QUORATE_PROMOTE_REF: ${{ github.event.inputs.release && 'any' || github.ref || 'any' }}
+      QUORATE_ALLOW_ROLLBACK: ${{ github.event.inputs.release && format('{0}', github.event.inputs.roll-back) == 'true' && 'true' || 'false' }}
       # Each command fetches the policy from the default branch, and follows it during a wait.
       QUORATE_FETCH_POLICY: 'true'
       QUORATE_CREDS_ENV: LOGIN
@@ -128,3 +133,11 @@ jobs:
           if late-votes is-pending "$candidate" "$COMMIT"; then echo PENDING=true >>"$GITHUB_ENV"; exit 0; fi #if allows_pending
           late-votes explain-pending "$candidate" "$COMMIT" || : #if fails_pending
           exit "$failed"
+      # Otherwise, a later job would deploy another release than the one that a person has entered.
+      - if: env.TASK == 'withdrawal'
+        run: |
+          entered="$(quorate resolve "$CANDIDATE")"
+          if [ "$(quorate resolve __repository__:__latest_tag__)" != "$entered" ]; then
+            echo 'error: the promotion has finished, but `__latest_tag__` names another release. To move it back, start the workflow again with `roll-back`' >&2
+            exit 1
+          fi

@@ -14,8 +14,12 @@ on:
   workflow_dispatch:
     inputs:
       release:
-        description: Only after a withdrawal, the image tag of a valid release, such as __example_tag__. `__latest_tag__` moves at once
+        description: The image tag of a valid release, such as __example_tag__. The run fails unless `__latest_tag__` ends on it
         required: false
+      roll-back:
+        description: Move `__latest_tag__` back to that release, although a newer one is approved
+        type: boolean
+        default: false
 permissions: {}
 # While a scheduled run waits for a reviewer, no further runs pile up. #if has_late_votes
 concurrency: ${{ github.event_name == 'schedule' && github.workflow_ref || format('{0} {1}', github.workflow_ref, github.run_id) }} #if has_late_votes
@@ -66,6 +70,7 @@ jobs:
       late-votes: false # the builds of a branch have no version #if has_no_versions
       late-votes: ${{ needs.images.result == 'skipped' && !inputs.release }} #if has_late_votes
       release: ${{ inputs.release }}
+      roll-back: ${{ inputs.roll-back == true }}
       quorate: '${{ needs.images.outputs.quorate }}'
     secrets: #if registry
       REGISTRY_USERNAME: ${{ secrets.REGISTRY_USERNAME }} #if registry

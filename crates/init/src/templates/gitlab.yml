@@ -51,6 +51,7 @@ quorate:build:
     GIT_DEPTH: '1' #if build
     GIT_FETCH_EXTRA_FLAGS: --prune --quiet --no-tags #if build
 # After a withdrawal, start this job with the project variable RELEASE: the image tag of a valid release, such as __example_tag__.
+# With ROLL_BACK=true too, tags move back from a newer release that is still approved.
 quorate:move-latest:
   extends: quorate:promote
   needs: []
