@@ -430,7 +430,8 @@ impl<'a> ForgeProject<'a> {
     }
 
     fn withdraw(&self, version: &str) {
-        self.run(&["policy", "withdraw", &self.image(version), "--reason=a fault"]).exits(0);
+        let options = ["--reason=a fault", "--trusted-root=trusted_root.json"];
+        self.run(&[&["policy", "withdraw", &self.image(version)][..], &options].concat()).exits(0);
         self.push_changes("Withdraw a release");
     }
 
