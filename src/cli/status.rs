@@ -9,17 +9,15 @@ use quorate_clients::registry::Access;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::shared_checks::SharedChecks;
 use quorate_report::printed_command::PrintedCommand;
-use quorate_report::status::{
-    ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
-};
+use quorate_report::status::{ApprovalChange, MEDIA_TYPE, StatusReport};
 use quorate_report::style::format_count;
 use quorate_report::verdict::VOTES_ELSEWHERE_ADVICE;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
+use quorate_types::oci::Repository;
 use quorate_types::oci::pattern::RepositoryPattern;
-use quorate_types::oci::{Repository, Tag};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::alarms::{Excuse, is_revocation};
+use quorate_verify::policy::alarms::is_revocation;
 use quorate_verify::policy::{ImageRule, Policy};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -199,7 +197,7 @@ impl StatusArgs {
                 return Some(fail(format!("the registry has no repository `{repository}`")).hint(hint));
             }
 
-            let tag = find_unjudged_tag(status)?;
+            let tag = status.find_unjudged_tag()?;
             Some(fail(format!("neither policy approves `{repository}:{tag}`")).hint(
                 "a preview cannot show the effect on a release that is already refused. Without `--new-policy`, `status` shows \
                  the cause",
@@ -281,26 +279,6 @@ fn describe_waivers_without_row(report: &StatusReport, policy: &Policy) -> Vec<S
             format!("the waiver for {} ends at {}; `--all` shows its release", waiver.statement, waiver.until)
         })
         .collect()
-}
-
-/// A tag of a release that both policies refuse, perhaps only because this run did not find its votes or its log entry.
-fn find_unjudged_tag(status: &RepositoryStatus) -> Option<&Tag> {
-    let is_judged = |row: &ReleaseRow| {
-        row.has_approved_tag()
-            || matches!(row.change, Some(ApprovalChange::Gains(_)))
-            || matches!(row.state, ReleaseState::Disputed | ReleaseState::Withdrawn)
-            || row.promotion.is_some() && !row.has_alarm()
-            || row.tags.iter().flat_map(|tag| &tag.check).any(|check| check.revoked_votes().is_some())
-    };
-    // Without the right options, each version looks like one from before the first vote.
-    let is_open = |tag: &&RowTag| matches!(tag.excuse, None | Some(Excuse::BeforeVotes));
-    let tagged = status.rows.iter().filter(|row| row.release_tags().next().is_some() && !row.is_history());
-
-    // Next to judged releases, versions from before the first vote and lasting refusals are no sign of a missing option.
-    let has_judged_release = tagged.clone().any(is_judged);
-    let mut unjudged = tagged
-        .filter(|row| !is_judged(row) && (row.state == ReleaseState::Unapproved || !has_judged_release));
-    unjudged.find_map(|row| Some(&row.release_tags().find(is_open)?.name))
 }
 
 /// The error if the new policy refuses a released image.

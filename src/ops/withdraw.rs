@@ -24,6 +24,10 @@ const MAX_VERSION_TAGS: usize = 16;
 /// The time for reading these tags.
 const VERSION_TAGS_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The end of a sentence about a release that may only be refused because of the options.
+pub(crate) const LACKS_OPTIONS: &str =
+    "is not approved, perhaps for lack of `--trusted-root` or `--votes-from`";
+
 /// A release, and the digests by which a policy can withdraw it.
 pub(crate) struct ReleaseDigests {
     pub(crate) reference: Reference,
@@ -85,6 +89,22 @@ pub(crate) fn list_other_releases<'s>(
 
     let named = withdrawn.iter().flat_map(|release| release.select_rows(rows().map(|(_, row)| row)));
     let commits: BTreeSet<_> = named.filter_map(|row| row.commit.as_ref()).collect();
+
+    // Without the right options, a good release looks unapproved, and would lose its images unseen.
+    let may_be_other_release = |row: &ReleaseRow| {
+        let is_shared =
+            |(_, config): &(_, Digest)| row.images.as_ref().is_some_and(|images| images.contains(config));
+        row.state == ReleaseState::Unapproved
+            && row.commit.as_ref().is_none_or(|commit| !commits.contains(commit))
+            && withdrawn.iter().all(|release| row.digest != Some(release.digest))
+            && withdrawn.iter().flat_map(|release| &release.configs).any(is_shared)
+    };
+    let mut in_doubt =
+        statuses.iter().filter(|status| status.find_unjudged_tag().is_some()).flat_map(|status| &status.rows);
+    if let Some(row) = in_doubt.find(|row| may_be_other_release(row)) {
+        return Err(Error::undecided(format!("{} has one of them, and {LACKS_OPTIONS}", name_release(row))));
+    }
+
     let has_quorum = |status: &RepositoryStatus, row: &ReleaseRow| {
         let higher = find_higher_quorum_of_verify(policy, &status.repository, &[]);
         let has_votes = |needed: &RequiredQuorum| {

@@ -27,7 +27,7 @@ use crate::cli::value_parsers::{
     NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name,
 };
 use crate::ops::status::StatusRun;
-use crate::ops::withdraw::name_release;
+use crate::ops::withdraw::{LACKS_OPTIONS, name_release};
 
 /// The options with which an edit reads the releases.
 #[derive(Args)]
@@ -139,6 +139,10 @@ impl ReleaseReader<'_> {
             Err(error) => return output.with_warnings([describe_unknown_effect("the releases", &error)]),
         };
         output.warnings.extend(statuses.iter().filter_map(describe_unread_releases));
+        output.warnings.extend(statuses.iter().filter_map(|status| {
+            let release = status.repository.at_tag(status.find_unjudged_tag()?.clone());
+            Some(format!("the effect on some releases is not known: `{release}` {LACKS_OPTIONS}"))
+        }));
 
         let rows = statuses.iter().flat_map(|status| status.rows.iter().map(move |row| (status, row)));
         let effects: Vec<_> =

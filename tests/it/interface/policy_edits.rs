@@ -74,6 +74,26 @@ fn releases_that_are_withdrawn_together_do_not_spare_each_other() {
 }
 
 #[test]
+fn a_release_whose_votes_were_not_found_loses_no_image() {
+    let env = TestEnv::start();
+    release_images(&env, "1.0.0", "10", ["a", "b"]);
+    release_images(&env, "1.0.1", "20", ["a", "c"]);
+    release_images(&env, "1.0.2", "30", ["d", "e"]);
+    std::fs::rename(env.path("root.json"), env.path("own.json")).unwrap();
+    env.write("root.json", TestEnv::start().bed.trusted_root().to_string());
+
+    let before = env.read_policy();
+    run(&env, "policy withdraw 1.0.1").exits(3).notes("`--trusted-root`").notes("--platform linux/amd64");
+    assert_eq!(env.read_policy(), before);
+    let preview =
+        run(&env, "policy revoke garnix --stolen-since always --dry-run").exits(0).notes("is not known");
+    assert!(!preview.stderr.contains("no release gains"), "{}", preview.stderr);
+
+    run(&env, "policy withdraw 1.0.2").exits(0);
+    run(&env, "policy withdraw 1.0.1 --trusted-root own.json").exits(0).notes("stays approved");
+}
+
+#[test]
 fn no_redirection_loses_or_repeats_an_entry() {
     let env = TestEnv::start().with_one_platform();
     env.release_version("1.0.0", "10");

@@ -3,6 +3,7 @@
 pub(crate) mod json;
 mod render;
 mod row;
+mod unjudged;
 
 use jiff::Timestamp;
 use quorate_types::error::Error;
