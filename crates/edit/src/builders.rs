@@ -40,15 +40,19 @@ impl NewBuilder {
     /// The lines for the end of a policy.
     pub fn to_toml(&self) -> String {
         let mut document = DocumentMut::new();
-        push_entry(document.as_table_mut(), "builder", false, self.to_table());
+        self.append(&mut document);
         document.to_string()
     }
 
     pub(crate) fn apply(&self, document: &mut DocumentMut, policy: &Policy) -> Result<(), Error> {
         if !self.is_listed(document, policy)? {
-            push_entry(document.as_table_mut(), "builder", false, self.to_table());
+            self.append(document);
         }
         Ok(())
+    }
+
+    pub(crate) fn append(&self, document: &mut DocumentMut) {
+        push_entry(document.as_table_mut(), "builder", false, self.to_table());
     }
 
     fn is_listed(&self, document: &mut DocumentMut, policy: &Policy) -> Result<bool, Error> {

@@ -43,21 +43,38 @@ pub enum PolicyEdit {
 /// # Errors
 /// If an edit does not fit the policy, or would weaken a revocation.
 pub fn apply_edits(text: &str, policy: &Policy, edits: &[PolicyEdit]) -> Result<String, Error> {
+    edit_document(text, |document| {
+        edits.iter().try_for_each(|edit| match edit {
+            PolicyEdit::Withdraw(withdrawal) => withdrawal.apply(document, policy),
+            PolicyEdit::AddPlatform(platform) => platform.apply(document, policy),
+            PolicyEdit::AddBuilder(builder) => builder.apply(document, policy),
+            PolicyEdit::ReplaceKey(replacement) => replacement.apply(document, policy),
+            PolicyEdit::Revoke(revocation) => revocation.apply(document, policy),
+        })
+    })
+}
+
+/// The `text` with a further builder. Without that builder, it need not be a valid policy.
+///
+/// # Errors
+/// If the text is not TOML.
+pub fn append_builder(text: &str, builder: &NewBuilder) -> Result<String, Error> {
+    edit_document(text, |document| {
+        builder.append(document);
+        Ok(())
+    })
+}
+
+fn edit_document(
+    text: &str,
+    edit: impl FnOnce(&mut DocumentMut) -> Result<(), Error>,
+) -> Result<String, Error> {
     let mut document: DocumentMut = lines::normalize(text)
         .parse()
         .map_err(|error| Error::invalid_request("the policy is not TOML").caused_by(format!("{error}")))?;
     let unedited = document.to_string();
 
-    for edit in edits {
-        match edit {
-            PolicyEdit::Withdraw(withdrawal) => withdrawal.apply(&mut document, policy)?,
-            PolicyEdit::AddPlatform(platform) => platform.apply(&mut document, policy)?,
-            PolicyEdit::AddBuilder(builder) => builder.apply(&mut document, policy)?,
-            PolicyEdit::ReplaceKey(replacement) => replacement.apply(&mut document, policy)?,
-            PolicyEdit::Revoke(revocation) => revocation.apply(&mut document, policy)?,
-        }
-    }
-
+    edit(&mut document)?;
     let edited = document.to_string();
     Ok(if edited == unedited { text.to_owned() } else { lines::restore_line_ends(text, &edited) })
 }

@@ -120,7 +120,10 @@ impl AddBuilderArgs {
             lines: builder.to_toml(),
         };
 
-        let Some(file) = self.edit.open_if_present(session)? else {
+        let opened = self.edit.open_if_present(session);
+        let Some(file) =
+            opened.or_else(|error| self.edit.open_with_builder(&builder).map(Some).ok_or(error))?
+        else {
             let warning = "this folder has no `quorate.toml`, so add these lines to your policy, or name it with `--policy FILE`";
             return Ok(CommandOutput::success(report).with_warnings([warning.to_owned()]));
         };

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use quorate_edit::{PolicyEdit, apply_edits, list_changed_lines};
+use quorate_edit::{NewBuilder, PolicyEdit, append_builder, apply_edits, list_changed_lines};
 use quorate_report::policy::PolicyEditReport;
 use quorate_system::files;
 use quorate_types::error::Error;
@@ -39,6 +39,8 @@ pub(super) struct PolicyFile {
     dry_run: bool,
     /// Whether stdout is this file, as with `>> quorate.toml`.
     is_stdout: bool,
+    /// Whether `text` has a builder that the file lacks.
+    is_completed: bool,
 }
 
 /// An edit whose result is a valid policy.
@@ -56,7 +58,7 @@ impl EditArgs {
     }
 
     pub(super) fn open(&self, session: &CommandSession) -> Result<PolicyFile, Error> {
-        let path = self.policy.as_deref().unwrap_or(Path::new(DEFAULT_POLICY));
+        let path = self.path();
         let read = read_policy_silently(path, session).map_err(|error| {
             if !files::is_absent(path) {
                 return error;
@@ -67,16 +69,28 @@ impl EditArgs {
             ))
         })?;
 
-        // A pipe cannot be read twice.
-        let stored = path.is_file().then(|| files::read_file(path).ok()).flatten();
-        let text = stored.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or(read.text);
-        Ok(PolicyFile {
-            path: path.to_owned(),
-            text,
-            policy: read.policy,
-            dry_run: self.dry_run,
-            is_stdout: files::is_stdout(path),
-        })
+        Ok(self.to_file(self.read_stored_text().unwrap_or(read.text), read.policy))
+    }
+
+    /// The policy with this builder, if it is valid then. People may raise the quorum before they add the builder for it.
+    pub(super) fn open_with_builder(&self, builder: &NewBuilder) -> Option<PolicyFile> {
+        let text = append_builder(&self.read_stored_text()?, builder).ok()?;
+        let policy = files::parse_edited_policy(self.path(), &text).ok()?;
+        Some(PolicyFile { is_completed: true, ..self.to_file(text, policy) })
+    }
+
+    fn path(&self) -> &Path {
+        self.policy.as_deref().unwrap_or(Path::new(DEFAULT_POLICY))
+    }
+
+    /// `None` for a pipe, which cannot be read twice.
+    fn read_stored_text(&self) -> Option<String> {
+        String::from_utf8(self.path().is_file().then(|| files::read_file(self.path()).ok())??).ok()
+    }
+
+    fn to_file(&self, text: String, policy: Policy) -> PolicyFile {
+        let (path, dry_run) = (self.path().to_owned(), self.dry_run);
+        PolicyFile { is_stdout: files::is_stdout(&path), path, text, policy, dry_run, is_completed: false }
     }
 }
 
@@ -103,7 +117,7 @@ impl PolicyFile {
 
 impl EditedPolicy<'_> {
     pub(super) fn has_changes(&self) -> bool {
-        self.text != self.before.text
+        self.before.is_completed || self.text != self.before.text
     }
 
     /// Replaces the file, and says so at once, because the preview can take long.

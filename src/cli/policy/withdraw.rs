@@ -148,7 +148,7 @@ impl WithdrawArgs {
             )
             .caused_by(error)
             .hint(format!(
-                "try again, or withdraw these images from each release that has them:\n{exact_command}"
+                "try again, with the options that `verify` needs. Or withdraw these images from each release that has them:\n{exact_command}"
             ))
         };
         let statuses = reader

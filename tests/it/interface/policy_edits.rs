@@ -123,6 +123,20 @@ fn no_redirection_loses_or_repeats_an_entry() {
 }
 
 #[test]
+fn a_builder_can_be_added_after_the_quorum_that_needs_it() {
+    let env = TestEnv::start();
+    run(&env, "key generate spare.key").exits(0);
+    let add = "policy add-builder spare --operator Home --public-key spare.key.pub";
+
+    env.edit_policy("quorum = 2", "quorum = 5");
+    run(&env, add).exits(2).fails_with("is refused");
+    env.edit_policy("quorum = 5", "quorum = 4");
+    run(&env, add).exits(0).notes("changed `quorate.toml`");
+    run(&env, add).exits(0).notes("has this change already");
+    run(&env, "policy check").exits(0);
+}
+
+#[test]
 fn a_stolen_key_is_revoked_during_an_outage_and_then_replaced() {
     let env = TestEnv::start().with_one_platform();
     env.release_version("1.0.0", "10");
