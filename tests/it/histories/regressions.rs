@@ -797,7 +797,8 @@ fn a_program_that_keeps_its_first_policy_is_found() {
 
 #[test]
 fn a_rollback_lasts_until_its_mark_ends_or_is_lost() {
-    let history = History { setup: simple_setup(), steps: list_steps_around_rollback() };
+    let setup = simple_setup();
+    let history = History { setup, steps: list_steps_around_rollback(setup.tag_rules) };
     let playback = play_history(&Fixtures::new(), &history);
     let transcript = playback.transcript.join("\n");
     let refused_job = "promote acme/app:git-c800000\n    # exit code 1\n";

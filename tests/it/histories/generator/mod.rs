@@ -110,7 +110,7 @@ pub fn generate_history(seed: u64) -> History {
     }
     generator.add_failed_write();
     if seed.is_multiple_of(4) {
-        generator.steps.extend(rollbacks::list_steps_around_rollback());
+        generator.steps.extend(rollbacks::list_steps_around_rollback(tag_rules));
     }
     History { setup, steps: generator.steps }
 }

@@ -131,8 +131,9 @@ impl<'a> Request<'a> {
     }
 
     pub fn approves(&self, release: &Image) -> bool {
-        let Promotion { source, tags, .. } = self.promotion;
-        let needs_production = tags.iter().any(|tag| tag != "staging");
+        let Promotion { source, tags, target, .. } = self.promotion;
+        // A copy needs the quorum of `verify`.
+        let needs_production = *target != RepositoryRole::Origin || tags.iter().any(|tag| tag != "staging");
         let commits = if needs_production { &release.commits } else { &release.staged_commits };
         let at_quorum = Image { commits: commits.clone(), ..release.clone() };
 
