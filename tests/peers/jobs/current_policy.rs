@@ -209,7 +209,8 @@ pub(super) fn install_withdrawal_during_wait(checkout: &Checkout, folder: &Path)
         r#"#!/bin/sh
 if [ -z "${{*##*--wait*}}" ] && [ -n "${{*##*--dry-run*}}" ] && ! grep -q withdrawn '{folder}/quorate.toml'; then
     for image; do :; done
-    '{program}' policy withdraw "$image" --reason=fault --policy='{folder}/quorate.toml' >&2
+    '{program}' policy withdraw "$image" --reason=fault --policy='{folder}/quorate.toml' \
+        ${{TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}} >&2
     git -C '{folder}' -c user.name=a -c user.email=a@example.org commit -q -a -m withdraw
 fi
 exec '{program}' "$@"

@@ -420,7 +420,9 @@ deploy:
                 let pipeline = gitlab.create_pipeline(&project.checkout);
                 let run =
                     pipeline.write_jobs(&format!("include: {}\n", FILES[0])).run(&["quorate:move-latest"]);
-                return JobRun { has_passed: run.has_passed, log: run.log };
+                // A manual job must not block the pipeline, so its failure is only a warning there.
+                let has_passed = run.has_passed && !run.log.contains("WARN  quorate:move-latest");
+                return JobRun { has_passed, log: run.log };
             }
         };
         // The variables of a child pipeline, as the printed trigger job passes them on.

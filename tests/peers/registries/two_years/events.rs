@@ -167,6 +167,7 @@ fn roll_back(project: &mut Project<'_>) {
     project.run(&dry_run).exits(0);
     project.run(&dry_run.replace(" --dry-run", "")).exits(0);
     project.assert_latest(older);
+    project.rolled_back.push(project.newest().version.clone());
 }
 
 fn withdraw(project: &mut Project<'_>) {
@@ -176,7 +177,8 @@ fn withdraw(project: &mut Project<'_>) {
     project.verify("latest").exits(1).notes("`quorate status`");
     let status = project.run("status -o json").exits(0).json();
     project.run(status["next"].as_str().unwrap()).exits(0);
-    project.assert_latest(&project.newest().version);
+    let unmarked = project.releases.iter().rfind(|release| !project.rolled_back.contains(&release.version));
+    project.assert_latest(&unmarked.unwrap().version);
 }
 
 fn list_kept_digests(row: &Value) -> &[Value] {

@@ -21,6 +21,8 @@ pub(super) struct Project<'a> {
     pub(super) releases: Vec<Build>,
     /// The releases that must be refused, oldest first.
     pub(super) disputes: Vec<Dispute>,
+    /// The versions to which no moving tag returns.
+    pub(super) rolled_back: Vec<String>,
     builds: u64,
 }
 
@@ -62,6 +64,7 @@ impl<'a> Project<'a> {
             keys: vec!["github", "garnix"],
             releases: Vec::new(),
             disputes: Vec::new(),
+            rolled_back: Vec::new(),
             builds: 0,
         };
         project.set_field(&format!("sources = [{SOURCE:?}]"));
