@@ -268,6 +268,10 @@ class Version:
         self.order = (numbers, not m[2], parts)
 
 
+# README.md: a git tag of another form has no version, but can be a pre-release. The random cases only have this suffix.
+EARLY_GIT_TAG = re.compile(r"refs/tags/.*\d-rc\.\d+")
+
+
 def version_of(ref, written):
     """The version of a git ref, according to the policy's template for the image's git tags."""
     tag = (ref or "").removeprefix("refs/tags/")
@@ -1204,7 +1208,7 @@ class Commits:
 
         def counts(ref: str | None) -> bool:
             version = version_of(ref, self.rule.git_tags)
-            return version is None or not version.early
+            return not (version.early if version else EARLY_GIT_TAG.fullmatch(ref or ""))
 
         return not (g.accepted_by(tag).states(counts, for_refs) and g.states(counts, g.enough(self.rule, tag)))
 
