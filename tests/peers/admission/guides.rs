@@ -21,6 +21,9 @@ repository = "docker.io/library/*"
 reason = "official"
 "#;
 
+/// No cluster runs here, so `webhook check` cannot compare the installed settings. Its hint names this variable.
+const WITHOUT_CLUSTER: &str = "export QUORATE_REFUSE_LOSS=false";
+
 /// With a selector, `kubectl logs` prints this many lines of each Pod, unless it gets `--tail`.
 const DEFAULT_TAIL: usize = 10;
 
@@ -119,6 +122,7 @@ fn check_pull_requests() {
     env.attest_all(&candidate, &["github"]);
 
     let generate = read_printed_block("guides/gitops.md", "> quorate/quorate.yaml");
+    let generate = format!("({WITHOUT_CLUSTER}\n{generate})");
     let settings = format!(
         r#"IMAGE=other.test/quorate@{}
         git() {{ command git -c user.name=a -c user.email=a@r.example "$@"; }}
@@ -180,6 +184,7 @@ fn check_pull_requests_with_projects() {
     let read_block =
         |part| read_printed_block("guides/gitops.md", part).replace(" --policy quorate.toml", "");
     let (generate, script) = (read_block("> quorate/quorate.yaml"), read_block("quorate audit"));
+    let generate = format!("({WITHOUT_CLUSTER}\n{generate})");
     let settings = format!(
         r#"IMAGE=other.test/quorate@{}; unset QUORATE_TRUSTED_ROOT
         git() {{ command git -c user.name=a -c user.email=a@r.example "$@"; }}
