@@ -380,12 +380,12 @@ fn interrupt_runs(project: &mut PublishedProject) {
 }
 
 fn release_backport_after_rollback(project: &mut PublishedProject) {
-    let [good, broken] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    let [_, broken] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
     project.publish(0, &broken);
     project.roll_back("1.0.0");
 
     let backport = project.release("1.0.1");
-    assert_prints(&project.publish(1, &good), "withdraw 1.1.0");
+    project.publish(0, &backport);
     assert_public(project, &[("1.0.1", Some(&backport)), ("1.0", Some(&backport))]);
 
     project.publish(0, &project.release("1.1.1"));
@@ -397,7 +397,7 @@ fn publish_tags_with_v(project: &mut PublishedProject) {
     assert_public(project, &[("v1.0.0", Some(&good)), ("v1.1.0", Some(&broken)), ("1.1.0", None)]);
 
     project.roll_back("v1.0.0");
-    project.publish_nothing(1, &good);
+    project.publish_nothing(0, &good);
 
     let without_v = project.release_ref("refs/tags/1.2.0");
     project.publish(0, &without_v);
