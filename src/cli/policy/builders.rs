@@ -15,12 +15,14 @@ use quorate_verify::policy::Policy;
 use quorate_verify::policy::advice::count_active_operators;
 use quorate_verify::policy::model::builder::Revocation;
 
-use super::SOURCES_LINE;
 use super::edit::EditArgs;
 use super::preview::PreviewArgs;
 use crate::cli::command::CommandOutput;
 use crate::cli::option_files::read_public_key;
 use crate::cli::session::CommandSession;
+
+pub(super) const SOURCES_LINE: &str =
+    "this line below each `[[image]]`:\nsources = [\"git+https://HOST/OWNER/NAME\"]";
 
 /// Add a builder to the policy
 ///

@@ -26,7 +26,7 @@ use quorate_verify::policy::advice::{
 };
 use quorate_verify::policy::{Policy, TransparencyLevel};
 
-use self::builders::{AddBuilderArgs, ReplaceKeyArgs, RevokeArgs};
+use self::builders::{AddBuilderArgs, ReplaceKeyArgs, RevokeArgs, SOURCES_LINE};
 use self::platform::AddPlatformArgs;
 use self::withdraw::WithdrawArgs;
 use crate::cli::command::{CliCommand, CommandOutput, RunSettings};
@@ -42,8 +42,6 @@ use crate::cli::value_parsers::{
     transparency_parser,
 };
 use crate::ops::init::detect_project_home;
-
-const SOURCES_LINE: &str = "this line below each `[[image]]`:\nsources = [\"git+https://HOST/OWNER/NAME\"]";
 
 /// Create, check or edit a policy
 #[derive(Args)]
