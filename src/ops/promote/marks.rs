@@ -49,8 +49,7 @@ impl PromotionRun<'_> {
             writes.iter().filter(|write| !write.is_immutable() && (write.is_due() || write.is_in_place()));
         let ended = moving.clone().fold(BoundTags::NONE, |tags, write| tags.with(&bind(write)));
         if ended != BoundTags::NONE {
-            marks.end_failure =
-                self.change_mark(&own_images, |tags| tags.without(&ended), BoundTags::All).await.err();
+            marks.end_failure = self.change_mark(&own_images, |tags| tags.without(&ended)).await.err();
         }
 
         let going_back: Vec<_> = moving.filter(|write| write.may_go_back()).collect();
@@ -75,32 +74,31 @@ impl PromotionRun<'_> {
         }
         left.remove(&own_images);
 
-        let changes = left
-            .iter()
-            .map(|(images, (_, added))| self.change_mark(images, |tags| tags.with(added), BoundTags::NONE));
+        let changes =
+            left.iter().map(|(images, (_, added))| self.change_mark(images, |tags| tags.with(added)));
         let results = join_all(changes.collect::<Vec<_>>()).await;
         marks.failure = marks.failure.or(results.into_iter().find_map(Result::err));
         marks.left_releases = left.into_values().map(|(digest, _)| digest).collect();
         marks
     }
 
-    /// An unreadable mark counts as `if_unreadable`, and is always replaced.
+    /// An unreadable mark is only replaced if the result does not depend on it. A guess could narrow a mark, or invent one.
     async fn change_mark(
         &self,
         images: &PlatformImages,
         change: impl Fn(&BoundTags) -> BoundTags,
-        if_unreadable: BoundTags,
     ) -> Result<(), Error> {
         if self.request.dry_run {
             return Ok(());
         }
 
         let repository = self.request.destination();
-        let stored = self.step_context().registry.fetch_rollback_mark(repository, images).await.ok();
-        let changed = change(stored.as_ref().unwrap_or(&if_unreadable));
-        if stored.as_ref() == Some(&changed) {
-            return Ok(());
-        }
+        let changed = match self.step_context().registry.fetch_rollback_mark(repository, images).await {
+            Ok(stored) if change(&stored) == stored => return Ok(()),
+            Ok(stored) => change(&stored),
+            Err(_) if change(&BoundTags::All) == change(&BoundTags::NONE) => change(&BoundTags::NONE),
+            Err(error) => return Err(error),
+        };
         self.step_context().registry.store_rollback_mark(repository, images, &changed).await
     }
 

@@ -108,13 +108,37 @@ fn a_mark_holds_for_another_index_of_the_same_images_but_never_for_the_target() 
     assert!(env.bed.registry.writes().iter().all(|write| !write.path.contains(MARK)));
 }
 
-#[test]
-fn the_rollback_of_a_lower_environment_only_binds_its_tag() {
+fn start_with_staging() -> TestEnv {
     let env = TestEnv::start().with_one_platform().with_rules(
         "tag = [{ name = 'staging', rule = 'forward', environment = 'staging' }, \
          { name = 'latest', rule = 'newest', environment = 'production' }]",
     );
     env.edit_policy("quorum = 2", "environments = { staging = 1, production = 2 }");
+    env
+}
+
+#[test]
+fn a_lower_environment_neither_narrows_nor_invents_a_mark_that_it_cannot_read() {
+    let env = start_with_staging();
+    let good = env.release_version("1.0.0", "10");
+    let broken = env.release_version("1.1.0", "20");
+    env.promote(&good, &["--tag=latest", "--allow-rollback"]).exits(0);
+    env.promote(&broken, &["--tag=staging", "--allow-rollback"]).exits(0);
+
+    for method in ["HEAD", "GET"] {
+        env.bed.registry.add_fault(Fault::status(400).method(method).path(MARK));
+    }
+    env.promote(&good, &["--tag=staging", "--allow-rollback"]).exits(0).notes("Only a withdrawal");
+    env.bed.registry.clear_faults();
+
+    assert_eq!(env.tag_digest("staging").as_ref(), Some(&good.digest));
+    env.promote(&broken, &["--tag=latest"]).exits(1).fails_with("tag-rolled-back");
+    assert_eq!(env.bed.registry.writes().iter().filter(|write| write.path.contains(MARK)).count(), 1);
+}
+
+#[test]
+fn the_rollback_of_a_lower_environment_only_binds_its_tag() {
+    let env = start_with_staging();
     let good = env.release_version("1.0.0", "10");
     let next = env.approved_version("1.1.0", "20");
     env.promote(&next, &["--tag=staging"]).exits(0);
