@@ -110,7 +110,8 @@ pub(crate) fn list_other_releases<'s>(
         let has_votes = |needed: &RequiredQuorum| {
             row.votes.iter().all(|votes| votes.have >= needed.quorum.get() as usize)
         };
-        row.has_approved_tag() || row.state == ReleaseState::Ready && higher.is_none_or(has_votes)
+        let is_approved = row.promotion.is_some() || row.state == ReleaseState::Superseded;
+        row.has_approved_tag() || is_approved && higher.is_none_or(has_votes)
     };
 
     let others = rows().filter(|(status, row)| {
@@ -149,10 +150,7 @@ pub(crate) async fn fetch_release_digests(
 
     let index = ImageIndex::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
     let store = ImageStore::Repository(image.repository.clone());
-    // A manifest without a platform is not an image of a release, and neither is an attestation of BuildKit.
-    let is_image =
-        |child: &&Descriptor| child.platform.as_ref().is_some_and(|platform| platform.os() != "unknown");
-    let images = index.manifests.iter().filter(is_image).take(MAX_INDEX_MANIFESTS);
+    let images = index.manifests.iter().filter(|child| child.has_real_platform()).take(MAX_INDEX_MANIFESTS);
 
     let reads = images.map(async |child: &Descriptor| {
         let Some(raw) = images::fetch_stored_manifest(registry, &store, child.digest).await? else {

@@ -89,17 +89,12 @@ pub struct IndexEntries {
     pub artifacts: Vec<Descriptor>,
 }
 
-/// Whether an entry of an index states a platform that an image can run on.
-fn has_platform(child: &Descriptor) -> bool {
-    child.platform.as_ref().is_some_and(|p| (p.os(), p.architecture()) != ("unknown", "unknown"))
-}
-
 /// Whether an entry of an index is an artifact that some tools list there, such as an SBOM or a signature.
 ///
 /// If the entry states a platform, unknown types of layers are not enough: it could be an encrypted image.
 pub fn is_artifact_entry(child: &Descriptor, manifest: &[u8]) -> bool {
     let Ok(manifest) = Manifest::parse(manifest.to_vec()) else { return false };
-    if has_platform(child) { has_type_of_artifact(&manifest) } else { !manifest.is_image() }
+    if child.has_real_platform() { has_type_of_artifact(&manifest) } else { !manifest.is_image() }
 }
 
 /// Whether a manifest states the type of an artifact, in its own field or as the type of its configuration.
@@ -187,7 +182,7 @@ pub fn classify_index_entries(
         let is_attestation =
             child.platform.is_some() && child.annotations.contains_key(BUILDKIT_REFERENCE_TYPE);
 
-        if !has_platform(&child) && (is_attestation || !(is_manifest || is_index)) {
+        if !child.has_real_platform() && (is_attestation || !(is_manifest || is_index)) {
             entries.artifacts.push(child);
         } else if is_manifest {
             entries.images.push(child);
@@ -211,7 +206,7 @@ pub fn classify_index_entries(
 
 /// The requirement that the entry of an inner index places on its images: its platform, if it states one.
 pub fn inherit_platform(index: &Descriptor) -> StatedImageProperties {
-    let platform = if has_platform(index) { index.platform.clone() } else { None };
+    let platform = if index.has_real_platform() { index.platform.clone() } else { None };
     StatedImageProperties { platform, ..StatedImageProperties::default() }
 }
 

@@ -60,6 +60,31 @@ fn a_withdrawal_spares_the_images_of_other_releases() {
 }
 
 #[test]
+fn a_withdrawal_spares_an_earlier_build_of_a_branch_that_has_no_tag_any_more() {
+    let env = TestEnv::start();
+    let build = |time: &str, arm64: &str| {
+        let tag = format!("git-{time}");
+        let images = vec![
+            env.push(&format!("{tag}-amd64"), "amd64", "a"),
+            env.push(&format!("{tag}-arm64"), "arm64", arm64),
+        ];
+        env.quorate(&["assemble", &env.reference(&tag)]).exits(0);
+        let release =
+            Release { reference: env.reference(&tag), digest: env.tag_digest(&tag).unwrap(), images };
+        env.approve(&release, "refs/heads/main", time);
+        env.promote(&release, &[]).exits(0);
+        release
+    };
+    let [earlier, broken] = [build("1000010", "b"), build("1000020", "c")];
+
+    run(&env, &format!("policy withdraw {}", broken.reference))
+        .exits(0)
+        .notes("the image for linux/amd64 stays approved");
+    env.promote(&earlier, &["--allow-rollback"]).exits(0);
+    verify(&env, "latest").exits(0);
+}
+
+#[test]
 fn releases_that_are_withdrawn_together_do_not_spare_each_other() {
     let env = TestEnv::start();
     release_images(&env, "1.0.0", "10", ["a", "b"]);

@@ -173,6 +173,13 @@ impl From<&Descriptor> for RawDescriptor {
 }
 
 impl Descriptor {
+    /// Whether an entry of an index states a platform that an image can run on. BuildKit's attestations state `unknown/unknown`.
+    pub fn has_real_platform(&self) -> bool {
+        self.platform
+            .as_ref()
+            .is_some_and(|platform| (platform.os(), platform.architecture()) != ("unknown", "unknown"))
+    }
+
     /// Describes `bytes`, without a platform, annotations or inlined data.
     pub fn from_content(media_type: &str, bytes: &[u8]) -> Self {
         Self {

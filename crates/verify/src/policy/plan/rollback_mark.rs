@@ -40,10 +40,11 @@ pub enum MarkState {
 
 impl PlatformImages {
     pub fn of(image: &ImageUnderCheck) -> Self {
-        // The attestations of BuildKit have the platform `unknown/unknown`, and differ between builds.
-        let images = image.manifest_descriptors().iter().filter(|entry| {
-            image.is_single() || entry.platform.as_ref().is_some_and(|platform| platform.os() != "unknown")
-        });
+        // The attestations of BuildKit differ between builds.
+        let images = image
+            .manifest_descriptors()
+            .iter()
+            .filter(|entry| image.is_single() || entry.has_real_platform());
         images.map(|entry| entry.digest).collect()
     }
 
