@@ -3,6 +3,7 @@
 mod addresses;
 mod alarms;
 mod approvals;
+mod candidate_searches;
 mod complete_checks;
 mod copies;
 mod dissents;
@@ -19,6 +20,7 @@ mod offers;
 mod one_builder;
 mod outlooks;
 mod own_votes;
+mod passed_releases;
 mod predictions;
 mod promotions;
 mod props;

@@ -10,6 +10,7 @@ use crate::policy::model::version::ReleaseVersion;
 use crate::policy::plan::adoption::AdoptedImage;
 use crate::policy::plan::moves::CurrentTagTarget;
 use crate::policy::plan::planner::{PlanStep, TagPlanner};
+use crate::policy::plan::rollback_mark::MarkState;
 use crate::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagStep};
 use crate::policy::tests::samples::{SampleImage, sample_policy, sample_time};
 use crate::policy::tests::vectors::sample_commit;
@@ -32,6 +33,7 @@ struct PromotionCase {
     times: BTreeMap<String, u64>,
     now: BTreeMap<String, String>,
     deleted: Vec<String>,
+    mark: Option<String>,
     higher: Option<String>,
     newer: BTreeMap<String, String>,
     tags: Vec<String>,
@@ -121,7 +123,15 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
                 CurrentTagTarget::judge_tagged_image(&policy, &candidate, &evidence, sample_time(), tag).0
             }
         };
-        CurrentTag::new(tag.clone(), policy.image_rules()[0].find_tag_kind(tag).unwrap(), before)
+        let mark = match case.mark.as_deref() {
+            None => MarkState::Unmarked,
+            Some("unknown") => MarkState::Unreadable,
+            Some(_) => MarkState::Marked,
+        };
+        CurrentTag {
+            mark,
+            ..CurrentTag::new(tag.clone(), policy.image_rules()[0].find_tag_kind(tag).unwrap(), before)
+        }
     };
     let current: Vec<_> =
         if requested_tags.is_empty() { approval.release_tags() } else { requested_tags.clone() }
