@@ -138,15 +138,19 @@ impl CliCommand for PolicyArgs {
     ];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
-        let media_type = if matches!(self.action, PolicySubcommand::Check { .. }) {
-            report::MEDIA_TYPE
-        } else {
-            defaults.media_type
-        };
-        // The preview of an edit must report its own timeout, because the edit is made by then.
-        let time_limit =
-            Some(defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::AUDIT_SECONDS)) * 2);
-        RunSettings { media_type, shows_progress: false, time_limit, ..defaults }
+        let defaults = RunSettings { shows_progress: false, ..defaults };
+        match self.action {
+            PolicySubcommand::Check { .. } => RunSettings {
+                media_type: report::MEDIA_TYPE,
+                ..defaults.or_time_limit(timeouts::CHECK_SECONDS)
+            },
+            PolicySubcommand::New { .. } => defaults.or_time_limit(timeouts::CHECK_SECONDS),
+            // The preview of an edit must report its own timeout, because the edit is made by then.
+            _ => {
+                let of_preview = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::AUDIT_SECONDS));
+                RunSettings { time_limit: Some(of_preview * 2), ..defaults }
+            }
+        }
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {

@@ -21,8 +21,8 @@ use super::vote_content::{VoteInputs, VotedRelease};
 use crate::ops::sign::slot_for_builder;
 
 const UNKNOWN_KEY_HINT: &str = "use the key that the policy lists for your builder, or push the policy with your new key \
-    to the default branch. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its \
-    lines for the policy";
+    to the default branch. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` adds it \
+    to the policy";
 
 /// The options of `attest`, before anything is read or derived.
 pub(crate) struct AttestOptions {

@@ -1136,7 +1136,7 @@ note: using builder github, platform linux/amd64 and linux/arm64
 --- stderr
 error: the policy has no builder with this key (signer-unknown)
 
-hint: use the key that the policy lists for your builder, or push the policy with your new key to the default branch. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its lines for the policy (if the policy is already changed, push and fetch it)
+hint: use the key that the policy lists for your builder, or push the policy with your new key to the default branch. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` adds it to the policy (if the policy is already changed, push and fetch it)
 --- exit code 2
 
 "#]]);
