@@ -33,7 +33,7 @@ pub(super) fn render_valid_policy(policy: &FirstPolicy<'_>) -> Result<String, Er
 
     let hint = if policy.platforms.iter().any(|platform| NixSystem::for_platform(platform).is_none()) {
         "give `--platform` only supported platforms, such as `linux/amd64,linux/arm64`"
-    } else if policy.quorum > policy.builders.len() {
+    } else if policy.quorum > policy.list_builder_names().len() {
         "give at least as many keys as `--quorum`"
     } else {
         "give each builder its own key, in a file that is named after that builder"

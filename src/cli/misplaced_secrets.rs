@@ -7,6 +7,7 @@ use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 use quorate_types::error::Error;
+use quorate_types::oci::Repository;
 use quorate_types::url_login::{contains_login, remove_logins_from_text};
 use quorate_verify::attestation::pem::contains_private_key;
 
@@ -76,21 +77,35 @@ pub(super) fn hide_variable_values(command: Command) -> Command {
     command.mut_args(hide).mut_subcommands(hide_variable_values)
 }
 
+/// Whether a whole repository and a colon precede the first `@`, as in `ghcr.io/acme/app:git-@acme/app@1.0.0`.
+fn has_at_sign_in_tag(typed: &str) -> bool {
+    let name = typed.split_once('@').and_then(|(before, _)| before.rsplit_once(':'));
+    name.is_some_and(|(name, _)| name.contains('/') && name.parse::<Repository>().is_ok())
+}
+
 /// Replaces an error that would repeat a login: in an address, or in `--creds`, where other tools take `user:password`.
 pub(super) fn hide_login(error: clap::Error) -> clap::Error {
     let is_about_value = error.kind() == clap::error::ErrorKind::ValueValidation;
     let has_login = |typed: &str| contains_login(typed) || remove_logins_from_text(typed) != typed;
-    if error.context().any(|(_, value)| matches!(value, ContextValue::String(typed) if has_login(typed))) {
+    let has_value = |is_match: &dyn Fn(&str) -> bool| {
+        error.context().any(|(_, value)| matches!(value, ContextValue::String(typed) if is_match(typed)))
+    };
+    if has_value(&has_login) {
         // For other kinds of errors, this field has what the user typed.
         let option = error.get(ContextKind::InvalidArg).filter(|_| is_about_value);
         let place = option.map_or_default(|name| format!(": `{name}`"));
-        return clap::Error::raw(
-            error.kind(),
+        let text = if has_value(&has_at_sign_in_tag) {
+            format!(
+                "the tag of an image cannot contain `@`{place}\n\n\
+                 hint: replace it with `-`. `quorate release` derives the candidate's tag from any git tag\n"
+            )
+        } else {
             format!(
                 "an invalid argument contains a login{place}\n\n\
                  hint: remove `user:password@`. For a registry, use `docker login` or `--creds-env VAR`\n"
-            ),
-        );
+            )
+        };
+        return clap::Error::raw(error.kind(), text);
     }
 
     let is_about_creds =

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::tag_rules::format_sources_line;
 use crate::workflow::{COPIED_IMAGES_WORKFLOW_PATH, IMAGES_WORKFLOW_PATH};
-use crate::{Forge, ProjectSettings};
+use crate::{Forge, ForgeRepository, ProjectSettings};
 
 /// The comment below a `san` with `*`. Older webhooks refuse the setting, so `init` does not make it.
 const MONITOR_COMMENT: &str = "# `quorate monitor` cannot search the public Rekor v1 for a `san` with `*`. To monitor this builder, \
@@ -82,32 +82,7 @@ quorum = {quorum}{warning}
             return format!("{KEY_COMMENT}key = \"\"\"\n{}\"\"\"\n", key.to_pem());
         }
 
-        // The only other forge with keyless signing is gitlab.com.
-        let issuer = if self.forge == Forge::GitHub {
-            "https://token.actions.githubusercontent.com"
-        } else {
-            "https://gitlab.com"
-        };
-        let names = self.list_certificate_names();
-        // An upgrade or a further image adds an identity, so even one identity is a list.
-        let identities: Vec<String> =
-            names.iter().map(|name| format!("  {{ issuer = \"{issuer}\", san = \"{name}\" }},\n")).collect();
-        let mut lines = format!("identities = [\n{}]\n", identities.concat());
-
-        if names.iter().any(|name| name.contains('*')) {
-            lines.push_str(MONITOR_COMMENT);
-        }
-        if self.forge == Forge::GitHub {
-            let owner = self.repository.path().split('/').next().unwrap_or_default();
-            let _ = writeln!(
-                lines,
-                "# Account names can change owners. To pin the account, add this field inside each identity, with the `id` of\n\
-                 # https://api.github.com/users/{owner}:"
-            );
-            lines.push_str("# require = { source_repository_owner_identifier = \"ID\" }\n");
-        }
-
-        lines
+        format_identity_lines(self.forge, &self.repository, &self.list_certificate_names())
     }
 
     /// The patterns for `san` in the certificates of the jobs.
@@ -132,4 +107,33 @@ quorum = {quorum}{warning}
             .map(|refs| format!("{}/{file}@{refs}", self.repository.url()))
             .collect()
     }
+}
+
+/// The lines of a builder that signs with the identity of its jobs. `names` are the patterns for `san`.
+pub(super) fn format_identity_lines(forge: Forge, repository: &ForgeRepository, names: &[String]) -> String {
+    // The only other forge with keyless signing is gitlab.com.
+    let issuer = if forge == Forge::GitHub {
+        "https://token.actions.githubusercontent.com"
+    } else {
+        "https://gitlab.com"
+    };
+    // An upgrade or a further image adds an identity, so even one identity is a list.
+    let identities: Vec<String> =
+        names.iter().map(|name| format!("  {{ issuer = \"{issuer}\", san = \"{name}\" }},\n")).collect();
+    let mut lines = format!("identities = [\n{}]\n", identities.concat());
+
+    if names.iter().any(|name| name.contains('*')) {
+        lines.push_str(MONITOR_COMMENT);
+    }
+    if forge == Forge::GitHub {
+        let owner = repository.path().split('/').next().unwrap_or_default();
+        let _ = writeln!(
+            lines,
+            "# Account names can change owners. To pin the account, add this field inside each identity, with the `id` of\n\
+             # https://api.github.com/users/{owner}:"
+        );
+        lines.push_str("# require = { source_repository_owner_identifier = \"ID\" }\n");
+    }
+
+    lines
 }

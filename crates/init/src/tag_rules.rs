@@ -25,7 +25,7 @@ impl<'a> ReleaseRules<'a> {
     }
 
     /// The patterns of the refs that are released.
-    pub(crate) fn list_refs(&self) -> Vec<String> {
+    pub fn list_refs(&self) -> Vec<String> {
         let git_tags = self.git_tags.is_released_with(self.branch).then(|| self.git_tags.refs_pattern());
         self.branch.into_iter().map(ReleaseBranch::git_ref).chain(git_tags).collect()
     }

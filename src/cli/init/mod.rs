@@ -114,6 +114,11 @@ pub(super) struct InitArgs {
     /// With `--only policy`: the key of a builder, which gets the name of the file. Repeat it for each builder.
     #[arg(long, value_name = "FILE", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_INIT_PUBLIC_KEY")]
     public_key: Vec<SeparatedList<PathBuf>>,
+    /// With `--only policy`: let the workflow sign without a key
+    ///
+    /// The workflow that pushes today becomes the builder `github`. It is for public repositories on github.com.
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_INIT_KEYLESS")]
+    keyless: bool,
     /// On Forgejo and Gitea: variable with `user:password` of an owner
     ///
     /// With it, `init` stores the secrets and protects the git tags. It stores no key if a build could push a workflow.
@@ -133,7 +138,7 @@ pub(super) struct InitArgs {
     transparency: Option<TransparencyLevel>,
     /// Write only this part
     ///
-    /// `policy` is for a project that keeps its jobs. It requires the vote of each `--public-key`; an existing policy stays.
+    /// `policy` is for a project that keeps its jobs. It requires the vote of each builder; an existing policy stays.
     /// `build-image` is the script for a Dockerfile, with the settings of your build job; an existing script stays.
     /// `actions` replaces the copies of the actions and workflows of quorate with those of this version. Your keys and your
     /// jobs never change.
@@ -173,6 +178,11 @@ impl CliCommand for InitArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        if self.keyless && self.only != Some(InitPart::Policy) {
+            return Err(Error::invalid_request("`--keyless` needs `--only policy`")
+                .hint("leave it out: on github.com and gitlab.com, the jobs of `init` sign without a key"));
+        }
+
         match self.only {
             Some(InitPart::Policy) => self.write_policy(session).await,
             Some(InitPart::BuildImage) => self.write_script(session).await,

@@ -4,12 +4,13 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 use quorate_init::first_policy::FirstPolicy;
-use quorate_init::{BUILD_SCRIPT, Forge, GeneratedFile, POLICY_PATH};
+use quorate_init::{BUILD_SCRIPT, ExistingReleaseJobs, Forge, ForgeRepository, GeneratedFile, POLICY_PATH};
 use quorate_report::init::{
     InitReport, InitRun, render_file_previews, render_policy_advice, render_script_advice,
 };
 use quorate_system::git;
 use quorate_types::error::Error;
+use quorate_types::text::to_printable_line;
 
 use super::InitArgs;
 use super::review::{Proposal, SettingsReview};
@@ -38,9 +39,10 @@ impl InitArgs {
             require_files_absent(&checkout.top, &[POLICY_PATH])?;
         }
         let builders = read_builders(&flatten_lists(&self.public_key))?;
-        if builders.is_empty() {
+        if builders.is_empty() && !self.keyless {
             return Err(Error::invalid_request("`--only policy` needs the public key of each builder").hint(
-                "create a key with `quorate key generate ../github.key`, and add `--public-key ../github.key.pub`",
+                "create a key with `quorate key generate ../github.key`, and add `--public-key ../github.key.pub`. A public \
+                 repository on GitHub can use `--keyless` instead",
             ));
         }
 
@@ -53,13 +55,20 @@ impl InitArgs {
         let review = SettingsReview { session, detected: &detected, forge, is_offline: self.offline };
         let Proposal { request, settings, rows, is_reviewed } = review.settle(request).await?;
 
+        let jobs = detected
+            .old_jobs
+            .select_release_jobs(Some(&settings.image.value))
+            .with_variant(request.variant.as_ref());
+        let keyless_workflow =
+            self.keyless.then(|| self.find_keyless_workflow(&detected.home, &jobs)).transpose()?;
         let policy = FirstPolicy {
             repository: &settings.image.value,
             platforms: settings.list_platforms(),
-            quorum: builders.len(),
+            quorum: builders.len() + usize::from(self.keyless),
             source: Some(&detected.home),
             releases: settings.to_release_rules(&request),
             builders,
+            keyless_workflow,
             transparency: self.transparency.unwrap_or_default(),
         };
         let files = vec![GeneratedFile { path: POLICY_PATH.to_owned(), text: render_valid_policy(&policy)? }];
@@ -76,13 +85,44 @@ impl InitArgs {
             written_files: &[],
             has_reviewed_settings: is_reviewed,
         };
-        let jobs = detected
-            .old_jobs
-            .select_release_jobs(Some(policy.repository))
-            .with_variant(request.variant.as_ref());
         let columns = session.printer.message_columns().unwrap_or(usize::MAX);
-        let advice = render_policy_advice(&run, &rows, &policy, &jobs, columns);
+        let advice = render_policy_advice(&run, &rows, &policy, (forge, &detected.old_jobs, &jobs), columns);
         Ok(self.report_part(detected.checkout.top.clone(), files, advice).await)
+    }
+
+    /// The file of the job that will vote. Its certificate names that file.
+    fn find_keyless_workflow<'j>(
+        &self,
+        home: &ForgeRepository,
+        jobs: &'j ExistingReleaseJobs<'_>,
+    ) -> Result<&'j str, Error> {
+        const KEY_HINT: &str =
+            "use a key instead: `quorate key generate ../ci.key`, and `--public-key ../ci.key.pub`";
+        if Forge::from_known_host(home) != Some(Forge::GitHub) {
+            return Err(
+                Error::invalid_request("`--keyless` is for repositories on github.com").hint(KEY_HINT)
+            );
+        }
+        if self.transparency.is_some_and(|level| !level.has_log()) {
+            return Err(Error::invalid_request(
+                "`--keyless` publishes the repository's name, so it needs a log",
+            )
+            .hint(KEY_HINT));
+        }
+
+        let mut files = jobs.list_releasing_files();
+        files.retain(|file| file.starts_with(".github/workflows/"));
+        let problem = match Vec::from_iter(files)[..] {
+            [only] => return Ok(only),
+            [] => "no workflow pushes the image".to_owned(),
+            ref several => format!("several workflows push the image: `{}`", several.join("`, `")),
+        };
+        Err(Error::invalid_request(to_printable_line(&format!(
+            "`--keyless` needs the workflow that will vote, but {problem}"
+        )))
+        .hint(format!(
+            "let exactly one workflow in this checkout push the image, and run `init` again. Or {KEY_HINT}"
+        )))
     }
 
     pub(super) async fn write_script(&self, session: &CommandSession) -> Result<CommandOutput, Error> {

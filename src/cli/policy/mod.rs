@@ -188,6 +188,7 @@ impl NewPolicyArgs {
             source: source.as_ref(),
             releases: ReleaseRules::for_git_tags(&git_tags),
             builders,
+            keyless_workflow: None,
             transparency: self.transparency.unwrap_or_default(),
         })?;
 

@@ -25,6 +25,41 @@ fn project_with_keys(files: &[(&str, &str)]) -> Checkout {
 }
 
 #[test]
+fn the_workflow_that_pushes_today_can_be_a_builder_without_a_key() {
+    let old = "on: { push: { tags: [v*] } }\njobs:\n  image:\n    steps:\n      \
+               - run: docker buildx build --push --platform linux/amd64 -t ghcr.io/acme/app:${GITHUB_REF_NAME#v} \
+               -t ghcr.io/acme/app:latest-amd64 -t ghcr.io/acme/app:git-$GITHUB_REF_NAME-amd64 .\n";
+    let keyless = ["init", "--only=policy", "--keyless", "--offline", "--image=ghcr.io/acme/app"];
+    let run =
+        |files: &[(&str, &str)], more: &[&str]| project_with_keys(files).run(&[&keyless, more].concat());
+
+    run(&[], &[]).exits(2).notes("no workflow pushes the image");
+    run(&[(OLD_WORKFLOW, old), (".github/workflows/other.yml", old)], &[])
+        .exits(2)
+        .notes("several workflows");
+    run(&[(OLD_WORKFLOW, old)], &["--transparency=none"]).exits(2).notes("needs a log");
+    run(&[(OLD_WORKFLOW, old)], &["--source-uri=https://git.example/acme/app"])
+        .exits(2)
+        .notes("on github.com");
+
+    let checkout = project_with_keys(&[(OLD_WORKFLOW, old)]);
+    checkout.run(&["init", "--keyless"]).exits(2).fails_with("needs `--only policy`");
+    let written = checkout.run(&[&keyless[..], &["--public-key=../basement.key.pub"]].concat()).exits(0);
+    written
+        .notes("gh api users/acme")
+        .notes("your jobs push `latest-amd64`, and")
+        .notes("gh workflow run old.yml");
+
+    let policy = checkout.read("quorate.toml");
+    assert!(policy.contains("quorum = 2"), "{policy}");
+    assert!(
+        policy.contains(&format!("san = \"https://github.com/acme/app/{OLD_WORKFLOW}@refs/tags/v*\"")),
+        "{policy}"
+    );
+    checkout.run(&["policy", "check"]).exits(0);
+}
+
+#[test]
 fn the_policy_has_the_settings_of_the_old_workflow_and_requires_each_key() {
     let old = "on: { push: { tags: ['web/v*'] } }\njobs:\n  image:\n    steps:\n      \
                - run: docker buildx build --push --platform linux/amd64,linux/riscv64 \

@@ -137,7 +137,13 @@ impl ExistingCiJobs {
         let pushing_jobs: Vec<&CiImageJob> = self.jobs.iter().filter(may_push).collect();
 
         let is_release_tag = |tag: &PushedTagKind| {
-            !matches!(tag, PushedTagKind::Named(_) | PushedTagKind::Other | PushedTagKind::Absent)
+            !matches!(
+                tag,
+                PushedTagKind::Named(_)
+                    | PushedTagKind::OfPlatform(_)
+                    | PushedTagKind::Other
+                    | PushedTagKind::Absent
+            )
         };
         let select = |is_selected: &dyn Fn(&CiImageJob) -> bool| {
             let workflows: BTreeSet<&str> =
@@ -387,12 +393,34 @@ impl<'a> ExistingReleaseJobs<'a> {
 
     /// The tags besides `latest` and the versions that the old jobs move.
     pub fn list_other_tags(&self) -> BTreeSet<&str> {
-        let pushes = self
-            .pushing_jobs
-            .iter()
-            .flat_map(|job| &job.pushes)
-            .filter(|push| self.is_same_image(push.repository.as_ref()));
-        pushes.filter_map(|push| push.tag.as_named()).collect()
+        self.list_own_pushes().filter_map(|push| push.tag.as_named()).collect()
+    }
+
+    /// The tags of single platforms that the old jobs move. No release writes them.
+    pub fn list_platform_tags(&self) -> BTreeSet<&str> {
+        let tags = self.list_own_pushes().map(|push| &push.tag);
+        tags.filter_map(
+            |tag| if let PushedTagKind::OfPlatform(name) = tag { Some(name.as_str()) } else { None },
+        )
+        .collect()
+    }
+
+    fn list_own_pushes(&self) -> impl Iterator<Item = &ImagePush> {
+        let pushes = self.pushing_jobs.iter().flat_map(|job| &job.pushes);
+        pushes.filter(|push| self.is_same_image(push.repository.as_ref()))
+    }
+
+    /// The files of the jobs that create the index of a release, or else of those that push it.
+    pub fn list_releasing_files(&self) -> BTreeSet<&str> {
+        let jobs = || self.describing_jobs.iter();
+        let merging: BTreeSet<_> =
+            jobs().filter_map(|job| Some(job.index_creation.as_ref()?.path.as_str())).collect();
+        if !merging.is_empty() {
+            return merging;
+        }
+
+        let lines = jobs().flat_map(|job| job.pushes.iter().map(|push| &push.line).chain(&job.probable_push));
+        lines.map(|line| line.path.as_str()).collect()
     }
 
     /// The lines that push tags of releases, or that may do so.
@@ -409,7 +437,10 @@ impl<'a> ExistingReleaseJobs<'a> {
                     PushedTagKind::Latest | PushedTagKind::ImplicitLatest | PushedTagKind::Version { .. } => {
                         PushingLineKind::ReleaseTag
                     }
-                    PushedTagKind::Named(_) | PushedTagKind::Other | PushedTagKind::Absent => continue,
+                    PushedTagKind::Named(_)
+                    | PushedTagKind::OfPlatform(_)
+                    | PushedTagKind::Other
+                    | PushedTagKind::Absent => continue,
                 };
                 let listed = lines.entry(push.line.clone()).or_insert(kind);
                 *listed = kind.min(*listed);

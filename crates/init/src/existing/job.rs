@@ -100,7 +100,9 @@ pub(crate) enum PushedTagKind {
     Unknown,
     /// Another tag that users may follow, such as `stable` or a branch.
     Named(String),
-    /// The tag of a commit, or of the image of one platform.
+    /// A tag of one platform that users may follow, such as `latest-amd64`.
+    OfPlatform(String),
+    /// The tag of a commit or of a candidate.
     Other,
     /// The image is pushed by digest.
     Absent,
@@ -120,8 +122,12 @@ impl PushedTagKind {
             {
                 Self::Unknown
             }
-            _ if is_followed_tag(tag) => Self::Named(to_tag_pattern(tag)),
-            _ => Self::Other,
+            _ if !is_followed_tag(tag) => Self::Other,
+            _ if !tag.split('-').any(|part| NixSystem::from_any_name(part).is_ok()) => {
+                Self::Named(to_tag_pattern(tag))
+            }
+            _ if tag.starts_with("git-") => Self::Other,
+            _ => Self::OfPlatform(to_tag_pattern(tag)),
         }
     }
 
@@ -139,7 +145,7 @@ fn to_tag_pattern(tag: &str) -> String {
 fn is_followed_tag(tag: &str) -> bool {
     let is_generated = tag.starts_with(METADATA_ACTION_TAG)
         || tag.contains(SAMPLE_COMMIT)
-        || tag.split('-').any(|part| part == SAMPLE_DATE || NixSystem::from_any_name(part).is_ok());
+        || tag.split('-').any(|part| part == SAMPLE_DATE);
     !is_generated && tag.parse::<Tag>().is_ok()
 }
 

@@ -115,30 +115,6 @@ impl ExistingCiJobs {
         !self.is_empty() || !self.unreadable_files.is_empty() || has_login
     }
 
-    /// The first line that may create a git tag, unless git tags start an old job: these evidently start workflows.
-    pub fn find_tag_creation(&self) -> Option<FileLine> {
-        const MARKS: [&str; 16] = [
-            "git tag",
-            "push --tags",
-            "--follow-tags",
-            "/git/refs",
-            "createRef",
-            "gh release create",
-            "action-gh-release",
-            "release-action",
-            "create-release",
-            "tag-action",
-            "create-tag",
-            "autotag",
-            "changesets/action",
-            "release-it",
-            "release-plz",
-            "tagpr",
-        ];
-        let has_tag_job = self.jobs.iter().any(|job| job.trigger.is_made_for_git_tags());
-        self.find_line(&MARKS).filter(|_| !has_tag_job)
-    }
-
     /// The first line with an action that deletes images.
     pub fn find_clean_up(&self) -> Option<FileLine> {
         const ACTIONS: [&str; 6] = [

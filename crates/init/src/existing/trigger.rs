@@ -55,11 +55,6 @@ impl JobTrigger {
         }
     }
 
-    /// Whether git tags start the job, and not only because each push does.
-    pub(super) fn is_made_for_git_tags(&self) -> bool {
-        self.git_tags.as_ref().is_some_and(|tags| *tags != TagTrigger::AnyTag || !self.runs_for_branches)
-    }
-
     /// The trigger of a job whose `if` may limit it to one branch.
     pub(super) fn with_condition(&self, condition: &str) -> Self {
         let condition = condition.replace(' ', "");

@@ -10,6 +10,7 @@ use quorate_init::{
 use quorate_verify::policy::forge_patterns::ProtectedRefs;
 
 use super::paragraph::{AdviceParagraph, cite_page, render_next_steps, write_sections};
+use super::release_bots::describe_release_bot;
 use super::{DerivedSettingRow, InitRun, shorten_copy_path};
 
 /// The settings that `init` made on the forge.
@@ -84,7 +85,13 @@ impl InitAdvice<'_> {
         steps.extend(self.further_steps.iter().map(AdviceParagraph::new));
         steps.extend(self.describe_protection());
         steps.extend(self.list_old_release_steps());
-        steps.extend(self.describe_release_bot());
+        if self.project.releases_git_tags() {
+            steps.push(describe_release_bot(
+                self.project.forge(),
+                self.project.workflow_path(),
+                self.old_jobs,
+            ));
+        }
         steps.extend(self.describe_adoption());
         steps.push(self.describe_commit());
         steps.extend(self.describe_check());

@@ -61,6 +61,7 @@ impl InitAdvice<'_> {
             self.describe_awaited_jobs(),
             self.describe_other_builds(),
             self.describe_other_tags(),
+            describe_platform_tags(&self.select_old_jobs()).filter(|_| !self.project.is_further_image()),
             self.describe_copy(),
         ];
         let steps = self.run.map(|run| list_other_steps(&self.select_old_jobs(), run.build, &[]));
@@ -232,4 +233,15 @@ impl InitAdvice<'_> {
             "check the clean-up in {line}: releases need their untagged images, and the tags `git-*` and `sha256-*`"
         )))
     }
+}
+
+pub(super) fn describe_platform_tags(jobs: &ExistingReleaseJobs<'_>) -> Option<AdviceParagraph> {
+    let tags = Vec::from_iter(jobs.list_platform_tags());
+    (!tags.is_empty()).then(|| {
+        AdviceParagraph::new(format!(
+            "your jobs push `{}`, and no release writes the tag of a single platform. Tell users to pull the tag without \
+             the platform, or they stay on an old image",
+            tags.join("`, `")
+        ))
+    })
 }

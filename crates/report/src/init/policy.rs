@@ -1,9 +1,11 @@
 //! The text of `init --only policy`, for a project that keeps its jobs.
 
 use quorate_init::first_policy::FirstPolicy;
-use quorate_init::{ExistingReleaseJobs, POLICY_PATH};
+use quorate_init::{ExistingCiJobs, ExistingReleaseJobs, Forge, POLICY_PATH};
 
+use super::old_release::describe_platform_tags;
 use super::paragraph::{AdviceParagraph, render_next_steps};
+use super::release_bots::describe_release_bot;
 use super::{DerivedSettingRow, InitRun};
 
 /// The advice for a new policy, whose builders are named after their key files.
@@ -14,12 +16,12 @@ pub fn render_policy_advice(
     run: &InitRun<'_>,
     settings: &[DerivedSettingRow],
     policy: &FirstPolicy<'_>,
-    jobs: &ExistingReleaseJobs<'_>,
+    (forge, all_jobs, jobs): (Forge, &ExistingCiJobs, &ExistingReleaseJobs<'_>),
     columns: usize,
 ) -> String {
     let text = run.render_settings("settings of the policy", settings, true, columns);
 
-    let names: Vec<&str> = policy.builders.iter().map(|(name, _)| name.as_str()).collect();
+    let names = policy.list_builder_names();
     let quorum = match names.as_slice() {
         [only] => format!("check the builder: each release needs the vote of `{only}`"),
         _ => format!("check the builders `{}`, which must all vote: {OPERATORS_NOTE}", names.join("`, `")),
@@ -34,6 +36,18 @@ pub fn render_policy_advice(
         ))
     });
 
+    let owner = policy.keyless_workflow.and(policy.source).and_then(|source| source.path().split('/').next());
+    let pin = owner.map(|owner| {
+        AdviceParagraph::new(format!(
+            "another account could take over the name `{owner}`, so add its ID to each identity, as the comment in {POLICY_PATH} \
+             shows. This command prints the ID:"
+        ))
+        .with_lines([format!("gh api users/{owner} --jq .id")])
+    });
+    let workflow = jobs.list_releasing_files().first().copied().unwrap_or("WORKFLOW");
+    let has_git_tags = policy.releases.list_refs().iter().any(|refs| refs.starts_with("refs/tags/"));
+    let bot = has_git_tags.then(|| describe_release_bot(forge, workflow, all_jobs));
+
     let last_steps = [
         AdviceParagraph::new(
             "on your forge, protect the default branch, and the git refs that this command lists:",
@@ -42,6 +56,10 @@ pub fn render_policy_advice(
         AdviceParagraph::new(format!("commit {POLICY_PATH} to the default branch")),
     ];
     let steps: Vec<_> =
-        [AdviceParagraph::new(quorum)].into_iter().chain(other_tags).chain(last_steps).collect();
+        [Some(AdviceParagraph::new(quorum)), pin, other_tags, describe_platform_tags(jobs), bot]
+            .into_iter()
+            .flatten()
+            .chain(last_steps)
+            .collect();
     text + render_next_steps(&steps, columns).trim_end()
 }
