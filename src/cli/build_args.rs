@@ -19,18 +19,12 @@ use crate::ops::attest::stated_build::{PerSystem, StatedBuild};
 /// Reports show this much of a commit.
 const SHORT_COMMIT_CHARS: usize = 12;
 
-/// Options that describe a build.
+/// Options that state who has built what.
 #[derive(Args, Clone)]
-#[command(next_help_heading = "Build")]
-pub(super) struct BuildArgs {
-    /// Name of the builder in the policy [default: for `attest`, the owner of the key]
+pub(super) struct BuildOriginArgs {
+    /// Name of the builder in the policy [default: for a vote, the owner of the key]
     #[arg(long, value_name = "ID", env = "QUORATE_BUILDER")]
-    builder: Option<String>,
-    /// Platform of the build, such as `amd64` [default: of the built image]
-    ///
-    /// For several platforms, put `PLATFORM=` before the values of `--result` and similar options.
-    #[arg(long = "platform", value_name = "PLATFORM", value_parser = NixSystem::from_any_name, env = "QUORATE_BUILD_PLATFORM")]
-    system: Option<NixSystem>,
+    pub(super) builder: Option<String>,
     /// Commit of the build [default: of the CI job and the checkout]
     ///
     /// The default needs a checkout without changes, at the commit of the CI job. The option also overrides the tag of
@@ -40,6 +34,30 @@ pub(super) struct BuildArgs {
     /// Number that orders the releases [default: the commit time, in seconds since 1970]
     #[arg(long, value_name = "N", allow_negative_numbers = true, env = "QUORATE_SEQUENCE")]
     sequence: Option<u64>,
+    /// Source repository, such as `git+https://github.com/acme/app` [default: of the CI job, or the remote `origin`]
+    #[arg(long, value_name = "URI", env = "QUORATE_SOURCE_URI")]
+    source_uri: Option<String>,
+    /// Git ref of the build, such as `refs/tags/v1.4.2` [default: of the CI job or the checkout]
+    #[arg(long = "ref", value_name = "REF", env = "QUORATE_REF")]
+    git_ref: Option<String>,
+    /// Name of the build target, the same on all platforms
+    ///
+    /// For a flake, write `image`, not `packages.x86_64-linux.image`.
+    #[arg(long, value_name = "ATTRIBUTE", env = "QUORATE_TARGET")]
+    target: Option<String>,
+}
+
+/// Options that describe a build.
+#[derive(Args, Clone)]
+#[command(next_help_heading = "Build")]
+pub(super) struct BuildArgs {
+    #[command(flatten)]
+    origin: BuildOriginArgs,
+    /// Platform of the build, such as `amd64` [default: of the built image]
+    ///
+    /// For several platforms, put `PLATFORM=` before the values of `--result` and similar options.
+    #[arg(long = "platform", value_name = "PLATFORM", value_parser = NixSystem::from_any_name, env = "QUORATE_BUILD_PLATFORM")]
+    system: Option<NixSystem>,
     /// narHash of the build result, in any format of Nix
     #[arg(long, value_name = "[PLATFORM=]HASH", env = "QUORATE_NAR_HASH")]
     nar_hash: Vec<PerSystem<NarHash>>,
@@ -60,17 +78,6 @@ pub(super) struct BuildArgs {
     /// Digest of the image configuration, from your own build [default: of the built image]
     #[arg(long, value_name = "[PLATFORM=]DIGEST", env = "QUORATE_CONFIG_DIGEST")]
     config_digest: Vec<PerSystem<Digest>>,
-    /// Source repository, such as `git+https://github.com/acme/app` [default: of the CI job, or the remote `origin`]
-    #[arg(long, value_name = "URI", env = "QUORATE_SOURCE_URI")]
-    source_uri: Option<String>,
-    /// Git ref of the build, such as `refs/tags/v1.4.2` [default: of the CI job or the checkout]
-    #[arg(long = "ref", value_name = "REF", env = "QUORATE_REF")]
-    git_ref: Option<String>,
-    /// Name of the build target, the same on all platforms
-    ///
-    /// For a flake, write `image`, not `packages.x86_64-linux.image`.
-    #[arg(long, value_name = "ATTRIBUTE", env = "QUORATE_TARGET")]
-    target: Option<String>,
     /// Time of the build (RFC 3339). For information: the verified time of the signature counts
     #[arg(long, value_name = "TIME", env = "QUORATE_BUILT_AT")]
     built_at: Option<Timestamp>,
@@ -95,18 +102,19 @@ pub(super) struct BuildArgs {
     no_infer: bool,
 }
 
+impl BuildOriginArgs {
+    /// A build whose result no option states.
+    pub(super) fn to_stated_build(&self) -> StatedBuild {
+        let Self { builder, commit, sequence, source_uri, git_ref, target } = self.clone();
+        let origin = GivenBuildOrigin { commit, sequence, source_uri, git_ref };
+        StatedBuild { builder, origin, target, may_infer: true, ..StatedBuild::default() }
+    }
+}
+
 impl BuildArgs {
     pub(super) fn to_stated_build(&self) -> StatedBuild {
         let given = self.clone();
         StatedBuild {
-            builder: given.builder,
-            origin: GivenBuildOrigin {
-                commit: given.commit,
-                sequence: given.sequence,
-                source_uri: given.source_uri,
-                git_ref: given.git_ref,
-            },
-            target: given.target,
             system: given.system,
             nar_hash: given.nar_hash,
             result: given.result,
@@ -119,6 +127,7 @@ impl BuildArgs {
             substituters: given.substituters,
             invocation: given.invocation,
             may_infer: !given.no_infer,
+            ..given.origin.to_stated_build()
         }
     }
 }

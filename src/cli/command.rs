@@ -62,8 +62,8 @@ impl RunSettings {
 }
 
 /// The result of a command. The caller renders the report in the formats that the user asked for.
-pub(super) struct CommandOutput {
-    pub(super) report: Box<dyn RenderReport>,
+pub(super) struct CommandOutput<Report: ?Sized = dyn RenderReport> {
+    pub(super) report: Box<Report>,
     /// The refusal, or the reason why the work is incomplete. It determines the exit code.
     pub(super) error: Option<Error>,
     /// Notes for stderr.
@@ -75,13 +75,33 @@ pub(super) struct CommandOutput {
 impl CommandOutput {
     /// A success if there is no `error`.
     pub(super) fn new(report: impl RenderReport + 'static, error: Option<Error>) -> Self {
-        Self { report: Box::new(report), error, notes: Vec::new(), warnings: Vec::new() }
+        CommandOutput::of_step(report, error).into_final()
     }
 
     pub(super) fn success(report: impl RenderReport + 'static) -> Self {
         Self::new(report, None)
     }
+}
 
+impl<Report: RenderReport + 'static> CommandOutput<Report> {
+    /// The result of a step, whose report a larger command can read.
+    pub(super) fn of_step(report: Report, error: Option<Error>) -> Self {
+        Self { report: Box::new(report), error, notes: Vec::new(), warnings: Vec::new() }
+    }
+
+    pub(super) fn into_final(self) -> CommandOutput {
+        CommandOutput { report: self.report, error: self.error, notes: self.notes, warnings: self.warnings }
+    }
+
+    /// Prints the notes and warnings now, because a later step may wait for hours.
+    pub(super) fn end_step(self, session: &CommandSession) -> (Report, Option<Error>) {
+        self.notes.iter().for_each(|note| session.print_note(note));
+        self.warnings.iter().for_each(|warning| session.warn(warning));
+        (*self.report, self.error)
+    }
+}
+
+impl<Report: ?Sized> CommandOutput<Report> {
     pub(super) fn with_notes(mut self, notes: impl IntoIterator<Item = String>) -> Self {
         self.notes.extend(notes);
         self

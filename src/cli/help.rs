@@ -371,7 +371,7 @@ mod tests {
             page.lines().count() <= max_lines && page.lines().all(is_narrow)
         };
         let top_page = command.render_help().to_string();
-        assert!(fits(&top_page, 39), "{top_page}");
+        assert!(fits(&top_page, 40), "{top_page}");
         let leaves = list_leaf_commands(&command, "");
         assert_eq!(leaves.len(), list_help_pages(HELP_GROUPS).count());
         for (path, mut command) in leaves {

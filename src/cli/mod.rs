@@ -34,6 +34,7 @@ mod publish;
 mod push;
 mod pushed_tags;
 mod rebuild;
+mod release;
 mod release_name;
 mod release_records;
 mod resolve;
@@ -96,6 +97,7 @@ commands! {
     "Release": [
         Init(init::InitArgs),
         Key(key::KeyArgs),
+        Release(release::ReleaseArgs),
         Push(push::PushArgs),
         Assemble(assemble::AssembleArgs),
         Attest(attest::AttestArgs),

@@ -63,13 +63,11 @@ impl ReleaseName {
             Self::Version(version) => version,
         };
 
-        let rules = policy.map_or(&[][..], Policy::image_rules);
-        if let [rule] = rules
-            && let RepositoryPattern::Exact(repository) = rule.pattern()
-        {
+        if let Some(repository) = policy.and_then(find_only_image) {
             return Ok(repository.at_tag(version.clone()).into());
         }
 
+        let rules = policy.map_or(&[][..], Policy::image_rules);
         let names: BTreeSet<_> = rules.iter().map(|rule| format!("{}:{version}", rule.pattern())).collect();
         Err(if names.is_empty() {
             Error::invalid_request(format!("`{version}` is only a version, and no policy names its image"))
@@ -80,6 +78,14 @@ impl ReleaseName {
             ))
             .hint(format!("name the image too:\n{}", Vec::from_iter(names).join("\n")))
         })
+    }
+}
+
+/// The repository of a policy with one `[[image]]`.
+pub(super) fn find_only_image(policy: &Policy) -> Option<&Repository> {
+    match policy.image_rules() {
+        [rule] if let RepositoryPattern::Exact(repository) = rule.pattern() => Some(repository),
+        _ => None,
     }
 }
 

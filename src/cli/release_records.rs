@@ -38,9 +38,16 @@ pub(super) struct ReleaseRecordArgs {
     /// A file, `env:NAME`, or `program:PATH` for a signing program. Without a key, the identity of the CI job signs.
     #[arg(long, value_name = "FILE|env:NAME|program:PATH", env = "QUORATE_PROMOTE_KEY")]
     key: Option<KeySource>,
+    #[command(flatten)]
+    pub(super) keys: ReleaseKeyArgs,
+}
+
+/// The options for keys that `release` has too. Its `--key` is that of a builder.
+#[derive(Args, Clone)]
+pub(super) struct ReleaseKeyArgs {
     /// Environment variable with the passphrase of an encrypted key
     #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
-    key_passphrase_env: String,
+    pub(super) key_passphrase_env: String,
     /// Private key of a release log (`[[anchor]]` in the policy), to add the release to the log. May be repeated
     #[arg(
         long,
@@ -48,7 +55,7 @@ pub(super) struct ReleaseRecordArgs {
         value_parser = parse_key_sources,
         env = "QUORATE_RELEASE_LOG_KEY"
     )]
-    release_log_key: Vec<SeparatedList<KeySource>>,
+    pub(super) release_log_key: Vec<SeparatedList<KeySource>>,
 }
 
 /// The key or identity and the Sigstore services that sign a record.
@@ -62,6 +69,11 @@ pub(super) struct RecordServices {
 }
 
 impl ReleaseRecordArgs {
+    /// For a promotion that signs no record.
+    pub(super) fn without_record(keys: &ReleaseKeyArgs) -> Self {
+        Self { record: false, verifier_id: VerifierId::default(), key: None, keys: keys.clone() }
+    }
+
     /// `None` without `--record`.
     pub(super) async fn load_services(
         &self,
@@ -106,8 +118,9 @@ impl ReleaseRecordArgs {
         let method = if let Some(earlier) = services.take() {
             earlier.method
         } else {
-            let key =
-                signing.load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.key_passphrase_env).await?;
+            let key = signing
+                .load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.keys.key_passphrase_env)
+                .await?;
             signing.select_signing_method(key, &addresses)?
         };
 
@@ -122,7 +135,10 @@ impl ReleaseRecordArgs {
         services: Option<&'a RecordServices>,
         policy: &Policy,
     ) -> Result<Option<RecordSigner<'a>>, Error> {
-        let Some(RecordServices { method, trust, addresses, client, .. }) = services else { return Ok(None) };
+        let Some(RecordServices { method, trust, addresses, client, .. }) = services.filter(|_| self.record)
+        else {
+            return Ok(None);
+        };
 
         if let Some(key) = method.public_key() {
             check_signer_is_not_builder(policy, &key.clone().into())?;
@@ -139,13 +155,13 @@ impl ReleaseRecordArgs {
         repository: &Repository,
         session: &CommandSession,
     ) -> Result<Option<ReleaseLogKeys>, Error> {
-        if self.release_log_key.is_empty() {
+        if self.keys.release_log_key.is_empty() {
             return Ok(None);
         }
 
         let keys = match earlier {
             Some(earlier) => earlier.keys,
-            None => load_log_keys(&flatten_lists(&self.release_log_key), &self.key_passphrase_env)?,
+            None => load_log_keys(&flatten_lists(&self.keys.release_log_key), &self.keys.key_passphrase_env)?,
         };
         check_log_keys(keys, &policy.release_logs_for(repository), session).map(Some)
     }

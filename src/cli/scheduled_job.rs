@@ -16,7 +16,7 @@ use crate::ops::status::JobOptions;
 
 #[derive(Args)]
 pub(super) struct ScheduledJobArgs {
-    /// Show what the scheduled job must do with the candidates whose tags are PREFIX and a commit
+    /// Show what `promote --ready` would do with the candidates whose tags are PREFIX and a commit
     ///
     /// The usual prefix is `git-`, and `any` takes all candidates. Only the releases that the job needs are read. The
     /// options of its promotions come from the variables of `promote`: `QUORATE_PROMOTE_TAG`, `QUORATE_ADOPT`,
@@ -56,6 +56,7 @@ impl ScheduledJobArgs {
         Ok(Some(JobOptions {
             prefix: (prefix != NO_REQUIREMENT).then(|| prefix.clone()),
             forge_tags: self.forge_tags.as_deref().map(read_forge_tags).transpose()?,
+            leaves_withdrawn_releases: true,
             tags: flatten_lists(&variables.tag),
             adopt: flatten_lists(&variables.adopt),
             quorum: variables.quorum.0,

@@ -40,6 +40,7 @@ const SHARED_OPTIONS: [&str; 16] = [
 const SHARED_SWITCHES: [&str; 2] = ["--fetch-policy", "--offline"];
 
 /// The arguments after the name of the program.
+#[derive(Clone)]
 pub(super) struct TypedCommand {
     /// Empty if an argument is not UTF-8.
     words: Vec<String>,
@@ -171,6 +172,19 @@ impl TypedCommand {
         let mut words = self.words.clone();
         words.insert(words.iter().position(|word| word == next)?, argument.to_owned());
         Some(Self::from_words(words))
+    }
+
+    /// The `promote` command for a step of this command. It gets the `own` options, and the typed ones that affect its verdict.
+    pub(super) fn to_promotion(&self, image: &impl Display, own: &[(&str, String)]) -> Self {
+        let is_kept =
+            |name: &str| SHARED_OPTIONS.contains(&name) || ["--adopt", "--release-log-key"].contains(&name);
+        let kept = list_options(&self.words).filter(|(name, _)| is_kept(name));
+        let options = own.iter().map(|(name, value)| (*name, value.as_str())).chain(kept);
+
+        let mut words = vec!["promote".to_owned(), image.to_string()];
+        words.extend(options.flat_map(|(name, value)| [name, value]).map(str::to_owned));
+        words.extend(SHARED_SWITCHES.into_iter().filter(|name| self.has_switch(name)).map(str::to_owned));
+        Self::from_words(words)
     }
 
     /// This command for another image, with further options.

@@ -30,7 +30,7 @@ const HABITS: &[Habit] = &[
         &["create", "imagetools", "index", "manifest", "merge"],
         "to create an index, use: quorate assemble INDEX IMAGE…",
     ),
-    after(PROGRAM, &["tag", "release"], "to tag an approved image, use: quorate promote IMAGE --tag TAG"),
+    after(PROGRAM, &["tag"], "to tag an approved image, use: quorate promote IMAGE --tag TAG"),
     after(
         PROGRAM,
         &["copy", "cp"],

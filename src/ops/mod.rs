@@ -22,6 +22,7 @@ pub(crate) mod parent_index;
 pub(crate) mod promote;
 pub(crate) mod publish;
 pub(crate) mod push;
+pub(crate) mod ready;
 pub(crate) mod rebuild;
 pub(crate) mod record;
 pub(crate) mod release_search;

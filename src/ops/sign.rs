@@ -95,6 +95,11 @@ impl SigningContext<'_> {
         }
     }
 
+    /// The key or identity that will sign. An identity gets its certificate now.
+    pub(crate) async fn find_signer(&self) -> Result<Signer, Error> {
+        Ok(self.signing_key(None).await?.to_signer())
+    }
+
     /// Signs a payload, and has it timestamped and logged. `verify_bundle` verifies the finished
     /// bundle. Returns its result, and the bundle.
     ///

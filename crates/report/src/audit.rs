@@ -459,7 +459,7 @@ json_types! {
         detail: &'a str,
         notes: &'a [String],
         /// The document of `verify`, if the image was judged.
-        result: Option<WithMediaType<VerifyResultJson<'a>>> as VerifyDocument and OrNull,
+        result: Option<WithMediaType<VerifyResultJson<'a>>> as Document("verify") and OrNull,
     }
 
     pub(crate) struct ExemptJson<'a> { exempt: Vec<UncoveredJson<'a>> }

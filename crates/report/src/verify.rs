@@ -27,7 +27,7 @@ json_types! {
         images: Vec<ImageResultJson<'a>>,
     }
     #[serde(rename = "Asked")]
-    struct ImageResultJson<'a> { reference: String, result: WithMediaType<VerifyResultJson<'a>> as VerifyDocument }
+    struct ImageResultJson<'a> { reference: String, result: WithMediaType<VerifyResultJson<'a>> as Document("verify") }
     #[serde(untagged)]
     pub(crate) enum VerifyResultJson<'a> { Decided(VerifyJson<'a>), Undecided(UndecidedJson<NullVerdictJson>) }
     pub(crate) struct VerifyJson<'a> {

@@ -7,6 +7,7 @@ use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{ExitStatus, Output, Stdio};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use quorate_types::text::to_printable_line;
@@ -15,6 +16,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command};
 
 use crate::foreground::{LentTerminal, UserTerminal};
+use crate::sync::lock;
 
 /// The first descriptor after stdin, stdout and stderr.
 const FIRST_OTHER_DESCRIPTOR: i32 = 3;
@@ -26,6 +28,8 @@ const CHUNK_BYTES: usize = 64 << 10;
 pub const UMASK_SCRIPT: &str = "umask 022 && exec \"$0\" \"$@\"";
 /// The programs whose arguments `quorate` chooses. The arguments of others, such as login plugins, are not logged.
 const PROGRAMS_WITH_OWN_ARGUMENTS: [&str; 4] = ["git", "nix", "nix-store", "bwrap"];
+
+static HIDDEN_VARIABLES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Why a program has no result. An exit code other than 0 is a result. The message continues the name of the program.
 #[derive(Debug, thiserror::Error)]
@@ -45,7 +49,15 @@ pub enum ProgramError {
 pub fn new_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.stdin(Stdio::null());
+    for name in lock(&HIDDEN_VARIABLES).iter() {
+        command.env_remove(name);
+    }
     command
+}
+
+/// Keeps all later programs from inheriting a variable, such as one with a key.
+pub fn hide_variable_from_children(name: &str) {
+    lock(&HIDDEN_VARIABLES).push(name.to_owned());
 }
 
 /// Removes all variables of this process from a command, except `PATH` and the `should_keep` ones.

@@ -19,7 +19,8 @@ use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Platform, Reference, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
 
-use self::settings::{AssembleSettings, DIGEST_NOT_ALLOWED, IndexDestination, TagArg};
+use self::settings::TagArg;
+pub(super) use self::settings::{AssembleSettings, DIGEST_NOT_ALLOWED, IndexDestination};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::policy_args::PolicyRefArg;

@@ -11,35 +11,35 @@ use crate::cli::policy_loader::PolicyRequest;
 use crate::cli::value_parsers::parse_image_name;
 use crate::ops::assemble::options::AssembleOptions;
 
-pub(super) const DIGEST_NOT_ALLOWED: &str =
+pub(in crate::cli) const DIGEST_NOT_ALLOWED: &str =
     "the images determine the digest of the index; use a repository or a tag";
 
 /// What the user has decided about an index.
-pub(super) struct AssembleSettings<'a> {
-    pub(super) policy: PolicyRequest<'a>,
-    pub(super) options: AssembleOptions<'a>,
-    pub(super) target: &'a IndexDestination,
-    pub(super) typed_tags: Vec<TagArg>,
-    pub(super) prints_raw_index: bool,
-    pub(super) digest_file: Option<&'a Path>,
-    pub(super) metadata_file: Option<&'a Path>,
+pub(in crate::cli) struct AssembleSettings<'a> {
+    pub(in crate::cli) policy: PolicyRequest<'a>,
+    pub(in crate::cli) options: AssembleOptions<'a>,
+    pub(in crate::cli) target: &'a IndexDestination,
+    pub(in crate::cli) typed_tags: Vec<TagArg>,
+    pub(in crate::cli) prints_raw_index: bool,
+    pub(in crate::cli) digest_file: Option<&'a Path>,
+    pub(in crate::cli) metadata_file: Option<&'a Path>,
 }
 
 #[derive(Clone)]
-pub(super) struct IndexDestination {
-    pub(super) store: ImageStore,
-    pub(super) tag: Option<Tag>,
+pub(in crate::cli) struct IndexDestination {
+    pub(in crate::cli) store: ImageStore,
+    pub(in crate::cli) tag: Option<Tag>,
     /// Whether the argument names an image by its digest, which is an error.
-    pub(super) has_digest: bool,
+    pub(in crate::cli) has_digest: bool,
     /// The argument as it was typed.
-    pub(super) typed: String,
+    pub(in crate::cli) typed: String,
 }
 
 /// A value of `--tag`. A whole image name is only read to print the command that works.
 #[derive(Debug, Clone)]
-pub(super) struct TagArg {
-    pub(super) repository: Option<Repository>,
-    pub(super) tag: Tag,
+pub(in crate::cli) struct TagArg {
+    pub(in crate::cli) repository: Option<Repository>,
+    pub(in crate::cli) tag: Tag,
 }
 
 impl FromStr for TagArg {

@@ -38,7 +38,18 @@ impl AssembleSettings<'_> {
         };
 
         let registry = self.connect(&request, session)?;
-        Box::pin(self.write_index(&registry, request, notes, &rules, session)).await
+        Ok(Box::pin(self.write_index(&registry, request, notes, &rules, session)).await?.into_final())
+    }
+
+    /// Assembles with the client and the rules of a larger command.
+    pub(in crate::cli) async fn assemble_by_rules(
+        &self,
+        registry: &Registry,
+        rules: &[&ImageRule],
+        session: &CommandSession,
+    ) -> Result<CommandOutput<AssembleReport>, Error> {
+        let (request, notes) = self.options.build_request(rules, &|| {})?;
+        Box::pin(self.write_index(registry, request, notes, rules, session)).await
     }
 
     /// A policy that does not load only stops a command that needs it, or whose tags it may govern.
@@ -81,7 +92,7 @@ impl AssembleSettings<'_> {
         mut notes: Vec<String>,
         rules: &[&ImageRule],
         session: &CommandSession,
-    ) -> Result<CommandOutput, Error> {
+    ) -> Result<CommandOutput<AssembleReport>, Error> {
         let dry_run = self.options.dry_run;
         for source in self.options.sources.find_optional_images(rules, registry).await? {
             notes.push(format!("using `{}` for a platform that the policy allows", source.place));
@@ -131,7 +142,7 @@ impl AssembleSettings<'_> {
             prints_raw_index: self.prints_raw_index,
             is_written: error.is_none() && !dry_run,
         };
-        Ok(CommandOutput::new(report, error).with_notes(notes).with_warnings(warnings))
+        Ok(CommandOutput::of_step(report, error).with_notes(notes).with_warnings(warnings))
     }
 
     async fn advise_on_failure(&self, error: Error, rules: &[&ImageRule], session: &CommandSession) -> Error {

@@ -14,7 +14,7 @@ use quorate_report::attest as report;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, Slot};
 
-use self::settings::AttestSettings;
+pub(super) use self::settings::AttestSettings;
 use super::build_args::BuildArgs;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;

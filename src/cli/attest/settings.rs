@@ -10,17 +10,17 @@ use crate::cli::trust::TrustArgs;
 use crate::ops::attest::own_builds::AttestOptions;
 
 /// What the user has decided about a vote.
-pub(super) struct AttestSettings<'a> {
-    pub(super) policy: PolicyRequest<'a>,
-    pub(super) options: AttestOptions,
+pub(in crate::cli) struct AttestSettings<'a> {
+    pub(in crate::cli) policy: PolicyRequest<'a>,
+    pub(in crate::cli) options: AttestOptions,
     /// `None` if the identity of the job signs.
-    pub(super) key: Option<&'a KeySource>,
-    pub(super) passphrase_variable: &'a str,
-    pub(super) only_public_source: bool,
+    pub(in crate::cli) key: Option<&'a KeySource>,
+    pub(in crate::cli) passphrase_variable: &'a str,
+    pub(in crate::cli) only_public_source: bool,
     /// The file with votes to attach, instead of signing new ones.
-    pub(super) signed_votes: Option<&'a Path>,
+    pub(in crate::cli) signed_votes: Option<&'a Path>,
     /// The file with the key that has signed them.
-    pub(super) public_key: Option<&'a Path>,
-    pub(super) trust: &'a TrustArgs,
-    pub(super) signing: &'a SigningArgs,
+    pub(in crate::cli) public_key: Option<&'a Path>,
+    pub(in crate::cli) trust: &'a TrustArgs,
+    pub(in crate::cli) signing: &'a SigningArgs,
 }

@@ -19,12 +19,32 @@ use crate::cli::policy_loader::{DEFAULT_POLICY, LoadedPolicy, PolicyNeed, Policy
 use crate::cli::session::CommandSession;
 use crate::cli::signer_setup::SignerSetup;
 use crate::cli::timeouts;
-use crate::cli::vote_signer::VoteSignerOptions;
-use crate::ops::attest::own_builds::AttestOptions;
+use crate::cli::vote_signer::{VoteSigner, VoteSignerOptions};
+use crate::ops::attest::own_builds::{AttestOptions, OwnBuilds};
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::signed_bundle::{SignedVoteRequest, attach_signed_vote, list_accepted_signers};
 use crate::ops::attest::uncounted_votes::VoteJudge;
 use crate::ops::attest::{VoteContext, attest_own_builds};
+
+/// A builder that can sign. Dropping it drops the key.
+pub(in crate::cli) struct Voter<'a> {
+    registry: &'a Registry,
+    loaded: Option<&'a LoadedPolicy>,
+    signer: VoteSigner,
+    service: ServiceClient,
+    policy_trusts: Option<NamedTrusts>,
+}
+
+impl Voter<'_> {
+    pub(in crate::cli) fn to_context(&self) -> VoteContext<'_> {
+        VoteContext {
+            registry: self.registry,
+            signing: self.signer.to_signing_context(&self.service),
+            policy: self.loaded.map(LoadedPolicy::policy),
+            policy_trusts: self.policy_trusts.as_ref(),
+        }
+    }
+}
 
 impl AttestSettings<'_> {
     pub(super) async fn attest(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
@@ -33,7 +53,7 @@ impl AttestSettings<'_> {
             Some(file) => Box::pin(self.attach_signed_votes(file, &registry, session)).await?,
             None => Box::pin(self.vote(&registry, session)).await?,
         };
-        Ok(self.to_command_output(reports))
+        Ok(self.to_command_output(reports).into_final())
     }
 
     async fn vote(&self, registry: &Registry, session: &CommandSession) -> Result<Vec<AttestOutcome>, Error> {
@@ -42,13 +62,26 @@ impl AttestSettings<'_> {
         let loaded =
             request.load_if_present(|error| self.continue_without_policy(error, session), session).await?;
 
-        match Box::pin(self.sign_votes(registry, loaded.as_ref(), session)).await {
+        let loaded = loaded.as_ref();
+        let steps = async {
+            let voter = self.load_voter(registry, loaded, session).await?;
+            let builds = self.options.read_builds_and_image(voter.to_context(), session).await?;
+            self.sign_votes(&voter, &builds, session).await
+        };
+        match Box::pin(steps).await {
             Ok(reports) => Ok(reports),
-            Err(error) => {
-                let error = self.advise_on_edited_policy(error, session).await;
-                Err(self.add_working_command(error, loaded.as_ref().map(LoadedPolicy::policy), session).await)
-            }
+            Err(error) => Err(self.advise_on_failure(error, loaded, session).await),
         }
+    }
+
+    pub(in crate::cli) async fn advise_on_failure(
+        &self,
+        error: Error,
+        loaded: Option<&LoadedPolicy>,
+        session: &CommandSession,
+    ) -> Error {
+        let error = self.advise_on_edited_policy(error, session).await;
+        self.add_working_command(error, loaded.map(LoadedPolicy::policy), session).await
     }
 
     /// A builder can vote without its policy. But that policy may keep votes out of the public log, so the options must then
@@ -65,12 +98,13 @@ impl AttestSettings<'_> {
         Ok(())
     }
 
-    async fn sign_votes(
+    /// Reads the key, and chooses the signing services.
+    pub(in crate::cli) async fn load_voter<'v>(
         &self,
-        registry: &Registry,
-        loaded: Option<&LoadedPolicy>,
+        registry: &'v Registry,
+        loaded: Option<&'v LoadedPolicy>,
         session: &CommandSession,
-    ) -> Result<Vec<AttestOutcome>, Error> {
+    ) -> Result<Voter<'v>, Error> {
         if let Some(path) = &self.options.vote.vote_file {
             check_vote_out_path(path)?;
         }
@@ -98,16 +132,23 @@ impl AttestSettings<'_> {
                 Some(loaded) => Box::pin(self.load_stored_trusts(loaded, registry, session)).await,
                 None => None,
             };
+        Ok(Voter { registry, loaded, signer, service, policy_trusts })
+    }
 
-        let signing = signer.to_signing_context(&service);
-        let context = VoteContext { registry, signing, policy, policy_trusts: policy_trusts.as_ref() };
-        let own = self.options.read_own_builds(context, session).await?;
+    pub(in crate::cli) async fn sign_votes(
+        &self,
+        voter: &Voter<'_>,
+        own: &OwnBuilds<'_>,
+        session: &CommandSession,
+    ) -> Result<Vec<AttestOutcome>, Error> {
+        let Voter { registry, loaded, signer, .. } = voter;
         let found_policy = loaded.filter(|loaded| loaded.is_default_file).map(|loaded| loaded.path.as_path());
         print_derived_values(&self.options.build, &own.builds, found_policy, session.printer);
 
+        let source = find_source(*loaded);
         let load_trusts =
             async |policy: &Policy| self.trust.load_policy_trusts(policy, source, registry, session).await;
-        let reports = Box::pin(attest_own_builds(context, &own, load_trusts, session)).await?;
+        let reports = Box::pin(attest_own_builds(voter.to_context(), own, load_trusts, session)).await?;
 
         if !reports.iter().any(has_failed)
             && let Some(warning) = self.signing.token_exposure_warning(self.key, &signer.services)
@@ -230,7 +271,10 @@ impl AttestSettings<'_> {
         Ok(())
     }
 
-    fn to_command_output(&self, reports: Vec<AttestOutcome>) -> CommandOutput {
+    pub(in crate::cli) fn to_command_output(
+        &self,
+        reports: Vec<AttestOutcome>,
+    ) -> CommandOutput<Vec<AttestOutcome>> {
         let mut notes = Vec::new();
         let mut mismatches = Vec::new();
         let mut failure = None;
@@ -256,8 +300,8 @@ impl AttestSettings<'_> {
         }
 
         match error {
-            None => CommandOutput::success(reports).with_notes(notes),
-            error => CommandOutput::new(reports, error),
+            None => CommandOutput::of_step(reports, None).with_notes(notes),
+            error => CommandOutput::of_step(reports, error),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! `quorate promote`.
 
+mod ready;
 mod steps;
 mod unmerged_policy;
 
@@ -22,12 +23,12 @@ use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use url::Url;
 
-use self::steps::PromoteSettings;
-pub(super) use self::steps::acknowledge_interrupt;
+use self::ready::ReadyArgs;
+pub(super) use self::steps::{PromoteSettings, PromotionResources, acknowledge_interrupt};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::policy_args::ApprovalArgs;
-use super::policy_loader::{LoadedPolicy, PolicyNeed, PolicyRequest};
+use super::policy_loader::{LoadedPolicy, PolicyNeed};
 use super::release_name::ReleaseName;
 use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
@@ -51,10 +52,16 @@ const MAX_TIMED_STEPS: u32 = 10;
 Examples:
   quorate promote 1.4.2
   quorate promote ghcr.io/acme/app:git-0123abc --wait 30m
-  quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2")]
+  quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2
+  quorate promote --ready")]
 pub(super) struct PromoteArgs {
     /// Version such as `1.4.2`, or image by tag or digest
-    image: ReleaseName,
+    ///
+    /// With `--ready`: a repository. By default, it is the only one of the policy.
+    #[arg(required_unless_present = "ready")]
+    image: Option<PromotionSubject>,
+    #[command(flatten)]
+    ready: ReadyArgs,
     /// Tag for the image. May be repeated [default: all tags of the policy]
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PROMOTE_TAG")]
     tags: Vec<SeparatedList<Tag>>,
@@ -119,52 +126,84 @@ pub(super) struct PromoteArgs {
 }
 
 impl CliCommand for PromoteArgs {
-    const HELP: &[HelpPage] =
-        &[HelpPage::new("promote", &["image", "tags", "policy", "quorum", "wait", "adopt", "dry_run"])
-            .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url"])
-            .with_policy(PolicyNeed::Promote)];
+    const HELP: &[HelpPage] = &[HelpPage::new(
+        "promote",
+        &["image", "tags", "policy", "quorum", "wait", "adopt", "ready", "dry_run"],
+    )
+    .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url", "only"])
+    .with_policy(PolicyNeed::Promote)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        let repository = match &self.image {
+            Some(PromotionSubject::Release(name)) => name.repository().cloned(),
+            Some(PromotionSubject::Repository(repository)) => Some(repository.clone()),
+            None => None,
+        };
+        if self.ready.ready {
+            // Each step has a time limit, and the number of steps is not known yet.
+            return RunSettings {
+                media_type: quorate_report::ready::MEDIA_TYPE,
+                repository,
+                time_limit: None,
+                ..defaults
+            };
+        }
+
         RunSettings {
             media_type: report::MEDIA_TYPE,
             report_file: self.report.clone(),
-            repository: self.image.repository().cloned(),
-            time_limit: Some(self.total_time_limit(defaults.time_limit)),
+            repository,
+            time_limit: Some(limit_total_time(defaults.time_limit, self.wait, self.to.is_some())),
             ..defaults
         }
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let need = if self.allow_rollback { PolicyNeed::Rollback } else { PolicyNeed::Promote };
-        let policy = self.approval.rules.to_request(need);
-        let loaded = match &self.image {
-            ReleaseName::Version(_) => Some(Box::pin(policy.load(session)).await?),
-            ReleaseName::Image(_) => None,
-        };
-
-        let image = self.image.to_image(loaded.as_ref().map(LoadedPolicy::policy))?;
-        self.to_settings(policy, image, session).await?.promote(loaded, session).await
+        match (&self.image, self.ready.ready) {
+            (Some(PromotionSubject::Release(name)), false) => Box::pin(self.promote_one(name, session)).await,
+            (Some(PromotionSubject::Repository(repository)), true) => {
+                Box::pin(self.promote_ready(Some(repository), session)).await
+            }
+            (None, true) => Box::pin(self.promote_ready(None, session)).await,
+            (Some(PromotionSubject::Release(_)), true) => {
+                Err(Error::invalid_request("`--ready` takes a repository, not one release")
+                    .hint("leave out `--ready`, or the version or tag"))
+            }
+            (Some(PromotionSubject::Repository(repository)), false) => {
+                Err(Error::invalid_request(ReferenceError::NoTarget(repository.to_string()).to_string()))
+            }
+            (None, false) => Err(Error::invalid_request("the command names no release")
+                .hint("add a version such as `1.4.2`, or `--ready` for all that are due")),
+        }
     }
 }
 
 impl PromoteArgs {
-    async fn to_settings<'a>(
-        &'a self,
-        policy: PolicyRequest<'a>,
-        image: ImageName,
+    async fn promote_one(
+        &self,
+        name: &ReleaseName,
         session: &CommandSession,
-    ) -> Result<PromoteSettings<'a>, Error> {
-        let rules = &self.approval.rules;
+    ) -> Result<CommandOutput, Error> {
+        self.ready.refuse_options_without_ready()?;
+        let need = if self.allow_rollback { PolicyNeed::Rollback } else { PolicyNeed::Promote };
+        let policy = self.approval.rules.to_request(need);
+        let loaded = match name {
+            ReleaseName::Version(_) => Some(Box::pin(policy.load(session)).await?),
+            ReleaseName::Image(_) => None,
+        };
+
+        let image = name.to_image(loaded.as_ref().map(LoadedPolicy::policy))?;
+        let job_commit = find_commit_of_job(&image, session).await;
+        let settings = PromoteSettings { policy, job_commit, ..self.to_settings(image, session)? };
+        let resources = &mut PromotionResources { policy: loaded, ..PromotionResources::default() };
+        Ok(settings.promote(resources, session).await?.into_final())
+    }
+
+    fn to_settings(&self, image: ImageName, session: &CommandSession) -> Result<PromoteSettings<'_>, Error> {
         Ok(PromoteSettings {
-            policy,
-            job_commit: Self::find_commit_of_job(&image, session).await,
-            image,
             to: self.to.clone(),
-            votes_from: rules.list_vote_repositories()?,
             tags: flatten_lists(&self.tags),
             git_ref: self.git_ref.clone().filter(|name| name != NO_REQUIREMENT),
-            quorum: self.approval.to_requested_quorum(),
-            expected_commit: self.approval.expect_commit.0.clone(),
             expect_old: self.collect_expected_tags()?,
             allow_rollback: self.allow_rollback,
             adopt: flatten_lists(&self.adopt),
@@ -172,38 +211,10 @@ impl PromoteArgs {
             no_attachments: self.no_attachments,
             dry_run: self.dry_run,
             wait: self.wait,
-            step_timeout: session.timeout_or(timeouts::CHECK_SECONDS),
-            copy_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
             journal: self.journal.clone(),
             page_url: self.page_url.clone(),
-            trust: &rules.trust,
-            records: &self.records,
-            signing: &self.signing,
+            ..PromoteSettings::new(image, &self.approval, &self.records, &self.signing, session)?
         })
-    }
-
-    /// The longest time that a promotion can take: waiting, copying and several checks.
-    fn total_time_limit(&self, timeout: Option<Duration>) -> Duration {
-        let step_timeout = timeout.unwrap_or(Duration::from_secs(timeouts::CHECK_SECONDS));
-        let copy_timeout =
-            self.to.as_ref().map(|_| timeout.unwrap_or(Duration::from_secs(timeouts::TRANSFER_SECONDS)));
-        self.wait.unwrap_or_default() + copy_timeout.unwrap_or_default() + step_timeout * MAX_TIMED_STEPS
-    }
-
-    /// The default of `--expect-commit`: the commit of a CI job that promotes the candidate of its own git tag. That git tag may
-    /// have moved since the job began. Other jobs, such as a rollback, promote other commits.
-    async fn find_commit_of_job(image: &ImageName, session: &CommandSession) -> Option<CommitHash> {
-        if is_variable_set("QUORATE_EXPECT_COMMIT")
-            || !session.typed.list_values(&["--expect-commit"]).is_empty()
-        {
-            return None;
-        }
-
-        let git_tag = image.tag()?.as_str().strip_prefix("git-")?;
-        // A tag cannot have the `/` or `+` of a git tag.
-        let simplify = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
-        let job = origin::find_git_tag_of_job().await?;
-        (simplify(&job.name) == simplify(git_tag)).then_some(job.commit)
     }
 
     fn collect_expected_tags(&self) -> Result<BTreeMap<Tag, ExpectedTagTarget>, Error> {
@@ -219,6 +230,54 @@ impl PromoteArgs {
             };
         }
         Ok(expected)
+    }
+}
+
+/// The longest time that a promotion can take: waiting, a transfer of layers, and several checks.
+pub(super) fn limit_total_time(
+    timeout: Option<Duration>,
+    wait: Option<Duration>,
+    has_transfer: bool,
+) -> Duration {
+    let step_timeout = timeout.unwrap_or(Duration::from_secs(timeouts::CHECK_SECONDS));
+    let transfer = has_transfer.then(|| timeout.unwrap_or(Duration::from_secs(timeouts::TRANSFER_SECONDS)));
+    wait.unwrap_or_default() + transfer.unwrap_or_default() + step_timeout * MAX_TIMED_STEPS
+}
+
+/// Whether the user has set `--expect-commit`, perhaps to `any`.
+pub(super) fn has_expected_commit(session: &CommandSession) -> bool {
+    is_variable_set("QUORATE_EXPECT_COMMIT") || !session.typed.list_values(&["--expect-commit"]).is_empty()
+}
+
+/// The default of `--expect-commit`: the commit of a CI job that promotes the candidate of its own git tag. That git tag may
+/// have moved since the job began. Other jobs, such as a rollback, promote other commits.
+pub(super) async fn find_commit_of_job(image: &ImageName, session: &CommandSession) -> Option<CommitHash> {
+    if has_expected_commit(session) {
+        return None;
+    }
+
+    let git_tag = image.tag()?.as_str().strip_prefix("git-")?;
+    // A tag cannot have the `/` or `+` of a git tag.
+    let simplify = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
+    let job = origin::find_git_tag_of_job().await?;
+    (simplify(&job.name) == simplify(git_tag)).then_some(job.commit)
+}
+
+#[derive(Clone)]
+enum PromotionSubject {
+    Release(ReleaseName),
+    /// For `--ready`.
+    Repository(Repository),
+}
+
+impl FromStr for PromotionSubject {
+    type Err = ReferenceError;
+
+    fn from_str(text: &str) -> Result<Self, ReferenceError> {
+        match text.parse() {
+            Err(ReferenceError::NoTarget(_)) => parse_image_name(text).map(Self::Repository),
+            parsed => parsed.map(Self::Release),
+        }
     }
 }
 

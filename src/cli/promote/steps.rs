@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_clients::registry::{Access, Registry};
+use quorate_judge::requirements::build_requirements;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
 use quorate_report::promote::{PromoteReport, PromotionOutcome};
 use quorate_system::git;
@@ -26,7 +27,8 @@ use quorate_verify::policy::{ImageRule, Policy, RequiredQuorum, VerdictOutcome, 
 use url::Url;
 
 use crate::cli::command::CommandOutput;
-use crate::cli::policy_loader::{LoadedPolicy, PolicyRequest};
+use crate::cli::policy_args::ApprovalArgs;
+use crate::cli::policy_loader::{LoadedPolicy, PolicyNeed, PolicyRequest};
 use crate::cli::pushed_tags::MissingIndex;
 use crate::cli::release_name::{FoundImage, VersionSearch};
 use crate::cli::release_records::{RecordServices, ReleaseRecordArgs};
@@ -34,10 +36,10 @@ use crate::cli::session::CommandSession;
 use crate::cli::signing::SigningArgs;
 use crate::cli::timeouts;
 use crate::cli::trust::TrustArgs;
-use crate::cli::typed_command::append_command;
+use crate::cli::typed_command::{TypedCommand, append_command};
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::promote::{
-    FollowedBranch, PromoteRequest, PromotionPolicy, PromotionProgress, continue_promotion,
+    FollowedBranch, PromoteRequest, PromotionPolicy, PromotionProgress, classify_tags, continue_promotion,
 };
 
 const LOWER_COPY_HINT: &str =
@@ -45,71 +47,149 @@ const LOWER_COPY_HINT: &str =
 
 /// What the user has decided about a promotion. None of it depends on the policy, which can change during a wait.
 #[derive(Clone)]
-pub(super) struct PromoteSettings<'a> {
-    pub(super) policy: PolicyRequest<'a>,
-    pub(super) image: ImageName,
-    pub(super) to: Option<Repository>,
-    pub(super) votes_from: Vec<Repository>,
-    pub(super) tags: Vec<Tag>,
+pub(in crate::cli) struct PromoteSettings<'a> {
+    pub(in crate::cli) policy: PolicyRequest<'a>,
+    pub(in crate::cli) image: ImageName,
+    pub(in crate::cli) to: Option<Repository>,
+    pub(in crate::cli) votes_from: Vec<Repository>,
+    pub(in crate::cli) tags: Vec<Tag>,
     /// A full ref, or the name of a git tag.
-    pub(super) git_ref: Option<String>,
-    pub(super) quorum: RequestedQuorum<'a>,
-    pub(super) expected_commit: Option<CommitHash>,
+    pub(in crate::cli) git_ref: Option<String>,
+    pub(in crate::cli) quorum: RequestedQuorum<'a>,
+    pub(in crate::cli) expected_commit: Option<CommitHash>,
     /// The commit that the CI job implies, if the user has named none.
-    pub(super) job_commit: Option<CommitHash>,
-    pub(super) expect_old: BTreeMap<Tag, ExpectedTagTarget>,
-    pub(super) allow_rollback: bool,
-    pub(super) adopt: Vec<AdoptedImage>,
-    pub(super) untag: BTreeSet<Tag>,
-    pub(super) no_attachments: bool,
-    pub(super) dry_run: bool,
-    pub(super) wait: Option<Duration>,
-    pub(super) step_timeout: Duration,
-    pub(super) copy_timeout: Duration,
-    pub(super) journal: Option<PathBuf>,
-    pub(super) page_url: Option<Url>,
-    pub(super) trust: &'a TrustArgs,
-    pub(super) records: &'a ReleaseRecordArgs,
-    pub(super) signing: &'a SigningArgs,
+    pub(in crate::cli) job_commit: Option<CommitHash>,
+    pub(in crate::cli) expect_old: BTreeMap<Tag, ExpectedTagTarget>,
+    pub(in crate::cli) allow_rollback: bool,
+    pub(in crate::cli) adopt: Vec<AdoptedImage>,
+    pub(in crate::cli) untag: BTreeSet<Tag>,
+    pub(in crate::cli) no_attachments: bool,
+    pub(in crate::cli) dry_run: bool,
+    pub(in crate::cli) wait: Option<Duration>,
+    pub(in crate::cli) step_timeout: Duration,
+    pub(in crate::cli) copy_timeout: Duration,
+    pub(in crate::cli) journal: Option<PathBuf>,
+    pub(in crate::cli) page_url: Option<Url>,
+    pub(in crate::cli) trust: &'a TrustArgs,
+    pub(in crate::cli) records: &'a ReleaseRecordArgs,
+    pub(in crate::cli) signing: &'a SigningArgs,
+    /// The `promote` command that hints extend.
+    pub(in crate::cli) command: TypedCommand,
 }
 
 /// The keys of a run. They are read once, and checked with each policy.
 #[derive(Default)]
-struct PromotionKeys {
+pub(in crate::cli) struct PromotionKeys {
     record_services: Option<RecordServices>,
     log_keys: Option<ReleaseLogKeys>,
 }
 
-impl PromoteSettings<'_> {
-    /// Promotes, and begins again each time that the branch of a fetched policy changes it. `first` is the policy, if the caller
-    /// has loaded it.
-    pub(super) async fn promote(
-        &self,
-        mut first: Option<LoadedPolicy>,
+/// What the steps of one run pass on to a promotion.
+#[derive(Default)]
+pub(in crate::cli) struct PromotionResources {
+    /// The client of the earlier steps, with its login and its downloads.
+    pub(in crate::cli) registry: Option<Registry>,
+    /// The last policy that the run has loaded.
+    pub(in crate::cli) policy: Option<LoadedPolicy>,
+    /// Whether a step since that load may have taken long.
+    pub(in crate::cli) has_paused: bool,
+    pub(in crate::cli) keys: PromotionKeys,
+}
+
+impl<'a> PromoteSettings<'a> {
+    /// A promotion with only the options of `approval`.
+    pub(in crate::cli) fn new(
+        image: ImageName,
+        approval: &'a ApprovalArgs,
+        records: &'a ReleaseRecordArgs,
+        signing: &'a SigningArgs,
         session: &CommandSession,
-    ) -> Result<CommandOutput, Error> {
+    ) -> Result<Self, Error> {
+        Ok(Self {
+            policy: approval.rules.to_request(PolicyNeed::Promote),
+            image,
+            to: None,
+            votes_from: approval.rules.list_vote_repositories()?,
+            tags: Vec::new(),
+            git_ref: None,
+            quorum: approval.to_requested_quorum(),
+            expected_commit: approval.expect_commit.0.clone(),
+            job_commit: None,
+            expect_old: BTreeMap::new(),
+            allow_rollback: false,
+            adopt: Vec::new(),
+            untag: BTreeSet::new(),
+            no_attachments: false,
+            dry_run: false,
+            wait: None,
+            step_timeout: session.timeout_or(timeouts::CHECK_SECONDS),
+            copy_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
+            journal: None,
+            page_url: None,
+            trust: &approval.rules.trust,
+            records,
+            signing,
+            command: session.typed.clone(),
+        })
+    }
+
+    /// For a step of another command, whose options `promote` does not have.
+    pub(in crate::cli) fn with_own_command(self, session: &CommandSession) -> Self {
+        let mut options: Vec<_> = self.tags.iter().map(|tag| ("--tag", tag.to_string())).collect();
+        let commit = self.expected_commit.as_ref().or(self.job_commit.as_ref());
+        options.extend(commit.map(|commit| ("--expect-commit", commit.to_string())));
+        options.extend(self.git_ref.clone().map(|git_ref| ("--ref", git_ref)));
+        options.extend(self.to.as_ref().map(|to| ("--to", to.to_string())));
+        Self { command: session.typed.to_promotion(&self.image, &options), ..self }
+    }
+
+    /// Fails for a mistake in the options or the keys, so that a larger command can stop before its first write.
+    pub(in crate::cli) fn check_request(
+        &self,
+        policy: &Policy,
+        keys: &mut PromotionKeys,
+        session: &CommandSession,
+    ) -> Result<(), Error> {
+        check_quorum_and_tags(policy, self.destination(), self.quorum, &self.tags)?;
+        keys.log_keys =
+            self.records.load_log_keys(keys.log_keys.take(), policy, self.destination(), session)?;
+        Ok(())
+    }
+
+    /// Promotes, and begins again each time that the branch of a fetched policy changes it.
+    pub(in crate::cli) async fn promote(
+        &self,
+        resources: &mut PromotionResources,
+        session: &CommandSession,
+    ) -> Result<CommandOutput<PromoteReport>, Error> {
+        let PromotionResources { registry: shared_registry, policy: current, has_paused, keys } = resources;
         let mut progress = PromotionProgress::new(self.wait, &session.interrupt, session);
-        let mut keys = PromotionKeys::default();
-        let mut current: Option<LoadedPolicy> = None;
+        let mut is_first_attempt = true;
         let mut found: Option<Self> = None;
 
         loop {
             let attempt = async {
-                let registry = self.connect(session)?;
+                let registry = self.connect(shared_registry.as_ref(), session)?;
                 let request = self.policy.with_early_login(&registry, &self.image.reference.repository);
-                let loaded = match (first.take(), &current) {
-                    (Some(first), _) => first,
-                    (None, Some(earlier)) => request.reload(earlier, session).await?,
-                    (None, None) => request.load(session).await?,
+                let may_reuse = std::mem::take(&mut is_first_attempt);
+                let loaded: &LoadedPolicy = match current {
+                    Some(earlier) if may_reuse => earlier,
+                    Some(earlier) => {
+                        *earlier = request.reload(earlier, session).await?;
+                        earlier
+                    }
+                    None => current.insert(request.load(session).await?),
                 };
-                let loaded = current.insert(loaded);
+                let follow =
+                    if *has_paused && may_reuse { FollowedBranch::after_pause } else { FollowedBranch::new };
+                let branch = loaded.source.place.as_fetched().map(follow);
 
                 // A later policy must not change which image the run promotes.
                 let settings = match &found {
                     Some(settings) => settings,
                     None => found.insert(Box::pin(self.find_image(loaded, &registry, session)).await?),
                 };
-                settings.promote_by_policy(loaded, &registry, &mut progress, &mut keys, session).await
+                settings.promote_by_policy((loaded, branch), &registry, &mut progress, keys, session).await
             };
             let result = Box::pin(attempt).await;
 
@@ -122,7 +202,7 @@ impl PromoteSettings<'_> {
                 Err(error) => {
                     let report = progress.end_with_error(error)?;
                     let (error, warnings) = (report.unfinished.clone(), report.list_warnings());
-                    return Ok(CommandOutput::new(report, error).with_warnings(warnings));
+                    return Ok(CommandOutput::of_step(report, error).with_warnings(warnings));
                 }
             }
         }
@@ -154,8 +234,11 @@ impl PromoteSettings<'_> {
         self.quorum.raise_for_copy(policy, destination, &self.tags)
     }
 
-    fn connect(&self, session: &CommandSession) -> Result<Registry, Error> {
-        let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
+    fn connect(&self, shared: Option<&Registry>, session: &CommandSession) -> Result<Registry, Error> {
+        let registry = match shared {
+            Some(shared) => shared.with_deadline(self.step_timeout),
+            None => session.patient_registry_client(timeouts::CHECK_SECONDS)?,
+        };
         if *self.destination() != self.image.reference.repository {
             registry.announce_access(&self.image.reference.repository, Access::Pull)?;
         }
@@ -170,15 +253,14 @@ impl PromoteSettings<'_> {
     /// Returns `None` if the branch has changed the policy.
     async fn promote_by_policy(
         &self,
-        loaded: &LoadedPolicy,
+        (loaded, branch): (&LoadedPolicy, Option<FollowedBranch<'_>>),
         registry: &Registry,
         progress: &mut PromotionProgress<'_>,
         keys: &mut PromotionKeys,
         session: &CommandSession,
-    ) -> Result<Option<CommandOutput>, Error> {
+    ) -> Result<Option<CommandOutput<PromoteReport>>, Error> {
         let policy = loaded.policy();
         let destination = self.destination();
-        let branch = loaded.source.place.as_fetched().map(FollowedBranch::new);
         // The fetch has had a time limit of its own.
         let registry = &registry.with_deadline(self.step_timeout);
 
@@ -243,11 +325,11 @@ impl PromoteSettings<'_> {
         policy: &Policy,
         keys: &PromotionKeys,
         session: &CommandSession,
-    ) -> Result<Option<CommandOutput>, Error> {
+    ) -> Result<Option<CommandOutput<PromoteReport>>, Error> {
         let image = &self.image.reference;
         let lacks_log_key =
             keys.log_keys.is_none() && !policy.release_logs_for(self.destination()).is_empty();
-        let for_candidate = |candidate: &Reference| self.format_dry_run(candidate, lacks_log_key, session);
+        let for_candidate = |candidate: &Reference| self.format_dry_run(candidate, lacks_log_key);
         let missing_index = MissingIndex { image, policy: Some(policy), for_candidate: &for_candidate };
         let report = match result {
             // With `--untag`, an earlier run may have removed the tag.
@@ -275,11 +357,11 @@ impl PromoteSettings<'_> {
         let hints = job_hint.into_iter().chain(lacks_quorum_of_copy.then(|| LOWER_COPY_HINT.to_owned()));
         let warnings = report.list_warnings();
         let rollback = (report.needs_rollback_to_move() && !self.allow_rollback).then(|| {
-            let command = session.typed.with_options(&["--allow-rollback"]);
+            let command = self.command.with_options(&["--allow-rollback"]);
             append_command("no tag moved, because a newer release has them. To roll back to this one, add `--allow-rollback`", command)
         });
         let mut output = to_command_output(report, policy).with_warnings(warnings).with_notes(rollback);
-        output.error = output.error.map(|error| complete_missing_option(error, session));
+        output.error = output.error.map(|error| complete_missing_option(error, &self.command));
         output.error = output.error.map(|error| hints.fold(error, Error::add_hint));
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
@@ -310,12 +392,7 @@ impl PromoteSettings<'_> {
 
     /// The user's request for a candidate, instead of an image that does not exist. Only its plan shows whether it would undo
     /// a rollback.
-    fn format_dry_run(
-        &self,
-        candidate: &Reference,
-        lacks_log_key: bool,
-        session: &CommandSession,
-    ) -> Option<String> {
+    fn format_dry_run(&self, candidate: &Reference, lacks_log_key: bool) -> Option<String> {
         let mut options = Vec::new();
         if lacks_log_key {
             options.extend(["--release-log-key", KEY_PLACEHOLDER]);
@@ -323,7 +400,7 @@ impl PromoteSettings<'_> {
         if !self.dry_run {
             options.push("--dry-run");
         }
-        session.typed.with_image(&self.image.reference, candidate, &options)
+        self.command.with_image(&self.image.reference, candidate, &options)
     }
 
     fn list_tags_to_remove(&self, policy: &Policy) -> Result<Vec<CandidateTag>, Error> {
@@ -341,6 +418,19 @@ impl PromoteSettings<'_> {
     }
 }
 
+/// Fails if no promotion in this repository can have this quorum and these tags.
+pub(super) fn check_quorum_and_tags(
+    policy: &Policy,
+    repository: &Repository,
+    quorum: RequestedQuorum<'_>,
+    tags: &[Tag],
+) -> Result<(), Error> {
+    classify_tags(policy, repository, tags)?;
+    let purpose = VerdictPurpose::Promote(tags.to_vec());
+    let raised_quorum = quorum.resolve(policy, repository, &purpose)?;
+    build_requirements(policy, repository, raised_quorum.as_ref(), None, purpose).map(drop)
+}
+
 /// The hint if votes were rejected because of the commit that the job has implied.
 fn advise_on_commit_of_job(report: &PromoteReport, commit: &CommitHash) -> Option<String> {
     let mut cells = report.verdict.platforms.iter().flat_map(|platform| &platform.cells);
@@ -354,10 +444,10 @@ fn advise_on_commit_of_job(report: &PromoteReport, commit: &CommitHash) -> Optio
 
 /// Advises a whole command instead of an option such as `--adopt`. The git tag of a failed job fixes its workflow, so that
 /// job cannot get the option.
-fn complete_missing_option(error: Error, session: &CommandSession) -> Error {
+fn complete_missing_option(error: Error, typed: &TypedCommand) -> Error {
     let advise = |name, value: &str| {
         // This run has not planned the moves that the option allows, so it only advises a preview (invariant 36).
-        let promotion = session.typed.without_switch("--dry-run").without_option(name);
+        let promotion = typed.without_switch("--dry-run").without_option(name);
         let command = promotion.with_options(&[name, value, "--dry-run"])?;
         Some(format!(
             "run this in a checkout of the default branch, and then again without `--dry-run`:\n{command}"
@@ -366,17 +456,17 @@ fn complete_missing_option(error: Error, session: &CommandSession) -> Error {
     error.map_hints(|hint| hint.replace_missing_option(advise))
 }
 
-fn to_command_output(report: PromoteReport, policy: &Policy) -> CommandOutput {
+fn to_command_output(report: PromoteReport, policy: &Policy) -> CommandOutput<PromoteReport> {
     let error = match report.outcome() {
         PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
             let mut notes = report.list_notes();
             notes.extend(report.record.iter().flat_map(|record| record.notes().to_vec()));
-            return CommandOutput::success(report).with_notes(notes);
+            return CommandOutput::of_step(report, None).with_notes(notes);
         }
         PromotionOutcome::Undecided => report.unfinished.clone(),
         PromotionOutcome::Refused => Some(report.to_refusal_error(policy)),
     };
-    CommandOutput::new(report, error)
+    CommandOutput::of_step(report, error)
 }
 
 /// Tells the user why the run does not end at once after an interrupt.

@@ -90,6 +90,13 @@ pub(crate) async fn assemble_index(
     }
 }
 
+/// Fills the download cache of `registry` with the manifests and configurations of the sources, as far as it can.
+pub(crate) async fn read_sources_early(registry: &Registry, sources: &[ImageSource]) {
+    if sources.len() <= MAX_SOURCE_IMAGES {
+        let _ = read_sources(registry, sources).await;
+    }
+}
+
 async fn build_and_write_index(
     registry: &Registry,
     request: AssembleRequest,

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use futures_util::FutureExt as _;
-use futures_util::future::try_join;
+use futures_util::future::{OptionFuture, try_join};
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_system::clock;
@@ -42,37 +42,46 @@ pub(crate) struct OwnBuilds<'a> {
     pub(crate) builds: Vec<BuildPredicate>,
     /// Downloads each manifest and configuration once, also if both `--digests` and the image have it.
     pub(super) image_reader: Registry,
-    /// The image that gets the votes, if it was read together with `--digests`.
+    /// The image that gets the votes, if it is known already.
     image: Option<Result<RawManifest, Error>>,
 }
 
 impl AttestOptions {
-    /// Reads the results of the builds, and derives each value that the options lack.
-    pub(crate) async fn read_own_builds(
+    /// [`Self::read_builds`], and with `--digests` also the image that gets the votes.
+    pub(crate) async fn read_builds_and_image(
         &self,
         context: VoteContext<'_>,
         messages: &impl Messages,
     ) -> Result<OwnBuilds<'_>, Error> {
+        let reader = context.registry.with_download_cache();
+        let image = self.digest_folder.as_ref().map(|_| fetch_required_manifest(&reader, &self.image));
+
+        // A mistake in the options is reported before a missing image.
+        let reads =
+            try_join(self.read_builds(context, reader.clone(), messages), OptionFuture::from(image).map(Ok));
+        let (own, image) = Box::pin(reads).await?;
+        Ok(OwnBuilds { image, ..own })
+    }
+
+    /// Reads the results of the builds, and derives each value that the options lack.
+    pub(crate) async fn read_builds(
+        &self,
+        context: VoteContext<'_>,
+        image_reader: Registry,
+        messages: &impl Messages,
+    ) -> Result<OwnBuilds<'_>, Error> {
         let VoteContext { registry, signing, policy, .. } = context;
         let builder = self.find_builder_name(policy, signing.method.public_key())?;
-        let image_reader = registry.with_download_cache();
-
-        let (pushed, image) = match &self.digest_folder {
-            Some(folder) => {
-                let pushed = self.read_pushed_builds(&image_reader, folder, policy, messages);
-                // A mistake in the options is reported before a missing image.
-                let image = fetch_required_manifest(&image_reader, &self.image).map(Ok);
-                let (pushed, image) = Box::pin(try_join(pushed, image)).await?;
-                (Some(pushed), Some(image))
-            }
-            None => (None, None),
+        let pushed = match &self.digest_folder {
+            Some(folder) => Some(self.read_pushed_builds(&image_reader, folder, policy, messages).await?),
+            None => None,
         };
 
         let stated = StatedBuild { builder, ..self.build.clone() };
         let release = VotedRelease::new(&self.image, policy);
         let inputs = VoteInputs::read(registry, stated, pushed, release).await?;
         let builds = inputs.resolve_builds(registry, messages).await?;
-        Ok(OwnBuilds { options: self, inputs, builds, image_reader, image })
+        Ok(OwnBuilds { options: self, inputs, builds, image_reader, image: None })
     }
 
     /// The builder of `--builder`, or the owner of the key.
@@ -146,6 +155,11 @@ impl AttestOptions {
 }
 
 impl OwnBuilds<'_> {
+    /// The votes go to this index, wherever its tag points by now.
+    pub(crate) fn with_image(self, image: RawManifest) -> Self {
+        Self { image: Some(Ok(image)), ..self }
+    }
+
     /// The image that gets the votes.
     pub(super) async fn fetch_image(&self) -> Result<RawManifest, Error> {
         match &self.image {

@@ -15,7 +15,7 @@ use quorate_types::oci::{Digest, NixSystem};
 use quorate_verify::attestation::BuildRemarks;
 
 /// A build, as the options of `attest` and `predicate` describe it.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct StatedBuild {
     pub(crate) builder: Option<String>,
     pub(crate) origin: GivenBuildOrigin,

@@ -48,6 +48,11 @@ impl<'a> FollowedBranch<'a> {
         }
     }
 
+    /// For a commit that was fetched before other work, such as a signature.
+    pub(crate) fn after_pause(fetched: &'a FetchedCommit) -> Self {
+        Self { has_paused: AtomicBool::new(true), ..Self::new(fetched) }
+    }
+
     fn has_changed(&self) -> bool {
         self.has_changed.load(Ordering::Relaxed)
     }

@@ -66,7 +66,7 @@ use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::{
     Approval, ImageEvidence, ImageUnderCheck, Policy, ReleaseExpectations, TagKind, VerdictPurpose,
 };
-pub(crate) use request::PromoteRequest;
+pub(crate) use request::{PromoteRequest, classify_tags};
 use serde_json::json;
 pub(crate) use taken_version::find_taken_tag;
 

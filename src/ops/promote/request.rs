@@ -159,49 +159,55 @@ impl PromoteRequest<'_> {
             .hint(format!("add `--tag {tag}`, or leave the expectation out")));
         }
 
-        let mut kinds: Vec<(Tag, TagKind)> = Vec::new();
-        // An image without a rule is refused by the decision, not here.
-        let rules = policy.rules_for_repository(self.destination());
-        if rules.is_empty() {
-            return Ok(kinds);
+        classify_tags(policy, self.destination(), &self.tags)
+    }
+}
+
+/// How each tag may move. Fails unless one rule of the repository has them all.
+pub(crate) fn classify_tags(
+    policy: &Policy,
+    repository: &Repository,
+    tags: &[Tag],
+) -> Result<Vec<(Tag, TagKind)>, Error> {
+    let mut kinds: Vec<(Tag, TagKind)> = Vec::new();
+    // An image without a rule is refused by the decision, not here.
+    let rules = policy.rules_for_repository(repository);
+    if rules.is_empty() {
+        return Ok(kinds);
+    }
+
+    let mut first_match = None;
+    for tag in tags {
+        if tag_writer::is_attachment_tag(tag) {
+            return Err(Error::invalid_request(format!(
+                "`{tag}` is not a release tag: votes are stored under such tags"
+            ))
+            .hint("name the release by a tag that does not begin with `sha256-`"));
         }
 
-        let mut first_match = None;
-        for tag in &self.tags {
-            if tag_writer::is_attachment_tag(tag) {
-                return Err(Error::invalid_request(format!(
-                    "`{tag}` is not a release tag: votes are stored under such tags"
-                ))
-                .hint("name the release by a tag that does not begin with `sha256-`"));
-            }
-
-            let found = rules.iter().enumerate().find_map(|(at, rule)| Some((at, rule.find_tag_kind(tag)?)));
-            let (rule_index, kind) = found.ok_or_else(|| {
-                Error::invalid_request(format!(
-                    "the policy has no rule for the tag `{tag}` of `{}`",
-                    self.destination()
-                ))
+        let found = rules.iter().enumerate().find_map(|(at, rule)| Some((at, rule.find_tag_kind(tag)?)));
+        let (rule_index, kind) = found.ok_or_else(|| {
+            Error::invalid_request(format!("the policy has no rule for the tag `{tag}` of `{repository}`"))
                 .hint_policy_change(&format!(
                     "check the name of the tag, or add `[[image.tag]]` with `name = \"{}\"`; the \
                      first such rule replaces the default rules for `latest` and versions",
                     suggest_rule_name(tag)
                 ))
-            })?;
+        })?;
 
-            let (first_rule_index, first_tag) = first_match.get_or_insert((rule_index, tag));
-            if *first_rule_index != rule_index {
-                return Err(Error::invalid_request(format!(
-                    "`{first_tag}` and `{tag}` are tags of two `[[image]]` rules, but a release belongs to \
+        let (first_rule_index, first_tag) = first_match.get_or_insert((rule_index, tag));
+        if *first_rule_index != rule_index {
+            return Err(Error::invalid_request(format!(
+                "`{first_tag}` and `{tag}` are tags of two `[[image]]` rules, but a release belongs to \
                      one rule"
-                ))
-                .hint("leave out `--tag` to use the tags that the policy gives the release"));
-            }
-
-            if !kinds.iter().any(|(known, _)| known == tag) {
-                kinds.push((tag.clone(), kind));
-            }
+            ))
+            .hint("leave out `--tag` to use the tags that the policy gives the release"));
         }
 
-        Ok(kinds)
+        if !kinds.iter().any(|(known, _)| known == tag) {
+            kinds.push((tag.clone(), kind));
+        }
     }
+
+    Ok(kinds)
 }

@@ -104,6 +104,7 @@ impl PublishRun<'_> {
         JobOptions {
             prefix: None,
             forge_tags: Some(self.publisher.names.git_tags.clone()),
+            leaves_withdrawn_releases: false,
             tags: Vec::new(),
             adopt: self.request.adopt.iter().copied().map(AdoptedImage::Digest).collect(),
             quorum: self.request.quorum,

@@ -18,6 +18,7 @@ use quorate_types::oci::{Digest, NixSystem, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::ownership::list_version_tags_of_ref;
 use quorate_verify::policy::decision::withdrawn_images::find_platform_withdrawal;
+use quorate_verify::policy::model::names::to_tag_characters;
 use quorate_verify::policy::moved_git_tag::{ImageUnderTag, find_released_commit};
 use quorate_verify::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, find_platform_manifest, plan_rebuild_actions, rule_allows_ref,
@@ -526,14 +527,6 @@ fn report_missing_candidate<'t>(
     let tried: Vec<&str> = tried.map(Tag::as_str).collect();
     let detail = format!("waiting for its candidate; looked for {}", tried.join(", "));
     RebuildTask::Report(new_report_row(project, git_ref, None).with_status(RebuildStatus::Waiting, detail))
-}
-
-/// Replaces each byte that an image tag cannot contain by `-`.
-fn to_tag_characters(name: &str) -> String {
-    let replace = |byte: u8| {
-        if byte.is_ascii_alphanumeric() || b"._".contains(&byte) { char::from(byte) } else { '-' }
-    };
-    name.bytes().map(replace).collect()
 }
 
 fn new_report_row(project: &RebuildProject, git_ref: &GitRef, system: Option<NixSystem>) -> RebuildRow {

@@ -30,11 +30,29 @@ pub(crate) struct JobOptions {
     /// `None` takes the candidates of all jobs.
     pub(crate) prefix: Option<String>,
     pub(crate) forge_tags: Option<ForgeTags>,
+    /// A publisher follows its build repository instead.
+    pub(crate) leaves_withdrawn_releases: bool,
     // The options that the job gives `promote`.
     pub(crate) tags: Vec<Tag>,
     pub(crate) adopt: Vec<AdoptedImage>,
     pub(crate) quorum: Option<NonZeroU32>,
     pub(crate) environment: Option<String>,
+}
+
+impl JobOptions {
+    /// The moving tags of a withdrawn release that this job writes.
+    fn list_tags_to_return(&self, job: &ScheduledJob, withdrawn: &ReleaseRow) -> Vec<Tag> {
+        if !self.leaves_withdrawn_releases || !job.owns(&list_candidate_tags(withdrawn)) {
+            return Vec::new();
+        }
+
+        let moving = withdrawn.release_tags().filter(|tag| !tag.is_version_tag()).map(|tag| &tag.name);
+        moving.filter(|tag| self.tags.is_empty() || self.tags.contains(tag)).cloned().collect()
+    }
+}
+
+fn list_candidate_tags(row: &ReleaseRow) -> Vec<Tag> {
+    row.tags.iter().filter(|tag| tag.kind.is_none()).map(|tag| tag.name.clone()).collect()
 }
 
 /// The job's promotion of one release.
@@ -70,8 +88,14 @@ impl StatusRun<'_> {
         let repository = &status.repository;
         let mut releases = Vec::new();
         let mut rows = Vec::new();
+        let mut withdrawn = Vec::new();
         for row in &mut status.rows {
             row.job = Some(JobTask::new(JobStep::Nothing));
+            if row.state == ReleaseState::Withdrawn {
+                withdrawn.push((options.list_tags_to_return(job, row), row));
+                continue;
+            }
+
             match Box::pin(self.to_job_release(options, job, repository, row)).await {
                 Ok(Some((release, promotion))) => {
                     releases.push(release);
@@ -82,8 +106,19 @@ impl StatusRun<'_> {
             }
         }
 
-        for ((step, release), (row, promotion)) in job.plan(&releases).into_iter().zip(&releases).zip(rows) {
-            row.job = Some(self.describe_step(step, release, row, approved, &promotion));
+        let mut steps = job.plan(&releases);
+        let withdrawn_tags: Vec<_> = withdrawn.iter().flat_map(|(tags, _)| tags).cloned().collect();
+        let returns = job.plan_returns(&withdrawn_tags, &releases, &mut steps);
+        for (tags, row) in withdrawn {
+            row.job = Some(describe_withdrawn_step(returns.find_step_of_withdrawn(&tags)));
+        }
+
+        let planned = steps.into_iter().zip(returns.by_release);
+        for (((step, returned_tags), release), (row, promotion)) in planned.zip(&releases).zip(rows) {
+            row.job = Some(JobTask {
+                returned_tags,
+                ..self.describe_step(step, release, row, approved, &promotion)
+            });
         }
     }
 
@@ -100,8 +135,7 @@ impl StatusRun<'_> {
         else {
             return Ok(None);
         };
-        let candidate_tags: Vec<_> =
-            row.tags.iter().filter(|tag| tag.kind.is_none()).map(|tag| tag.name.clone()).collect();
+        let candidate_tags = list_candidate_tags(row);
 
         let quorum =
             RequestedQuorum { operators: options.quorum, environment: options.environment.as_deref() };
@@ -188,6 +222,9 @@ impl StatusRun<'_> {
 
         let (detail, remedies) = match &step {
             JobStep::Nothing | JobStep::Promote(_) => return JobTask::new(step),
+            JobStep::Skip(SkipCause::Withdrawn(_)) | JobStep::Fail(FailureCause::Withdrawn(_)) => {
+                return describe_withdrawn_step(step);
+            }
             JobStep::Skip(SkipCause::GitTagMissing(version)) => {
                 let commit = commit.as_str();
                 (
@@ -225,7 +262,7 @@ impl StatusRun<'_> {
                 self.list_choices(tags, &image.repository, row, approved, command.clone()),
             ),
         };
-        JobTask { step, detail: Some(detail), remedies }
+        JobTask { detail: Some(detail), remedies, ..JobTask::new(step) }
     }
 
     /// `verify` is the command that shows the dissent.
@@ -257,6 +294,18 @@ impl StatusRun<'_> {
         let giving_up = giving_up.map(|remedy| Remedy { rank: RemedyRank::LastResort, ..remedy });
         [explanation].into_iter().chain(giving_up).collect()
     }
+}
+
+fn describe_withdrawn_step(step: JobStep) -> JobTask {
+    let (JobStep::Skip(SkipCause::Withdrawn(tags)) | JobStep::Fail(FailureCause::Withdrawn(tags))) = &step
+    else {
+        return JobTask::new(step);
+    };
+    let detail = format!(
+        "a withdrawn release keeps {}, because no approved version with its image tag and its git tag fits. Release a fix",
+        format_tag_list(tags)
+    );
+    JobTask { detail: Some(detail), ..JobTask::new(step) }
 }
 
 /// Why a plan is refused, unless more votes would help.

@@ -4,10 +4,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_report::status::{LeftOut, ReleaseRow, RepositoryStatus};
+use quorate_report::status::{LeftOut, ReleaseRow, ReleaseState, RepositoryStatus};
 use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_RELEASES};
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::model::names::list_versions_in_candidate_tag;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::VersionTagName;
 use quorate_verify::policy::plan::scheduled_job::{FailureCause, JobStep, ScheduledJob, split_candidate_tag};
@@ -105,17 +106,22 @@ impl<'a> JobImages<'a> {
         self.version_tags.binary_search_by(|(name, _)| version.cmp(&name.version)).is_ok()
     }
 
-    /// The candidates whose commit has a git tag with an unreleased version. The highest version comes first.
+    /// The candidates whose commit or name has a git tag with an unreleased version. The highest version comes first.
     fn list_tagged_candidates(&self) -> Vec<Digest> {
         let Some(tagged) = &self.job.tagged_versions else { return Vec::new() };
 
+        let in_git = tagged.list_all();
         let mut candidates = Vec::new();
         for image in self.list_own_images() {
             let (commits, tags) = (list_commits(image), list_candidate_tags(image));
             // The word after `git-` may be an abbreviated commit.
             let words = tags.iter().flat_map(|tag| tag.as_str().split('-'));
             let hashes = commits.iter().map(CommitHash::as_str).chain(words);
-            let versions = hashes.flat_map(|hash| tagged.list_due_versions(hash));
+            let named = tags
+                .iter()
+                .flat_map(list_versions_in_candidate_tag)
+                .filter_map(|name| in_git.get(&name).copied());
+            let versions = hashes.flat_map(|hash| tagged.list_due_versions(hash)).chain(named);
             let unreleased = versions.filter(|version| !self.has_version_tag(version)).max();
             candidates.extend(unreleased.map(|version| (Reverse(version), image.digest)));
         }
@@ -171,7 +177,7 @@ impl<'a> JobImages<'a> {
     }
 
     /// For each moving tag, the highest version that it may be behind. Once `rows` shows that this version is not approved,
-    /// the next one follows.
+    /// the next one follows. A tag on a withdrawn release can also go back, past the releases with a mark.
     fn list_highest_versions(&self, rows: &[ReleaseRow]) -> Vec<Digest> {
         let mut targets = BTreeMap::new();
         for (digest, listed) in &self.tags.by_digest {
@@ -179,24 +185,31 @@ impl<'a> JobImages<'a> {
         }
         let own: BTreeSet<_> = self.list_own_images().map(|image| image.digest).collect();
 
+        let withdrawn = rows.iter().filter(|row| row.state == ReleaseState::Withdrawn);
+        let withdrawn_tags: BTreeSet<_> = withdrawn.flat_map(|row| &row.tags).map(|tag| &tag.name).collect();
+
         let mut settled = BTreeSet::new();
         let mut highest = Vec::new();
         for (name, digest) in self.version_tags.iter().filter(|(_, digest)| own.contains(digest)) {
             let own_rows: Vec<_> = rows.iter().filter(|row| row.digest == Some(*digest)).collect();
             let is_unapproved = !own_rows.is_empty() && !own_rows.iter().any(|row| row.has_approved_tag());
+            let is_marked = own_rows.iter().any(|row| row.state == ReleaseState::RolledBack);
             let has_votes = own_rows.iter().any(|row| row.has_votes);
 
             // A missing tag of an older line was probably removed on purpose.
             let is_newest = settled.is_empty();
             for tag in &name.moving_tags {
                 let target = targets.get(tag).copied();
-                let may_be_behind = target.map_or(is_newest, |version| version < Some(&name.version));
+                let must_move = withdrawn_tags.contains(tag);
+                let may_be_behind =
+                    must_move || target.map_or(is_newest, |version| version < Some(&name.version));
                 if may_be_behind && !settled.contains(tag) {
                     highest.push(*digest);
                 }
 
                 // Without a version under the tag, only the first vote limits the search.
-                let continues = is_unapproved && (has_votes || target.flatten().is_some());
+                let continues =
+                    is_unapproved && (has_votes || target.flatten().is_some()) || must_move && is_marked;
                 if !continues {
                     settled.insert(tag);
                 }

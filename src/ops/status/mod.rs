@@ -45,6 +45,8 @@ use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::policy::ImageRule;
+use quorate_verify::policy::plan::past_releases::PastReleases;
+use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
 pub(crate) use self::job::JobOptions;
 use self::judge::ImageReleases;
@@ -88,7 +90,10 @@ impl<'a> StatusRun<'a> {
     ) -> Vec<RepositoryStatus> {
         let mut read = Vec::new();
         for repository in repositories {
-            read.push(Box::pin(self.read_repository(repository, None)).await);
+            read.push(match Box::pin(self.read_idle_repository(repository)).await {
+                Some(idle) => idle,
+                None => Box::pin(self.read_repository(repository, None)).await,
+            });
         }
 
         if self.lists_kept_objects {
@@ -97,23 +102,55 @@ impl<'a> StatusRun<'a> {
         read.into_iter().map(|repository| repository.status).collect()
     }
 
+    /// `None` unless the scheduled job has no work, and the past releases cannot give it any. The snapshot keeps each answer
+    /// for the full read.
+    async fn read_idle_repository<'r>(&self, repository: &'r Repository) -> Option<ReadRepository<'r>> {
+        let git_tags = self.job.as_ref().filter(|_| !self.reads_all)?.forge_tags.as_ref()?;
+        let rules = self.context.policy.rules_for_repository(repository);
+        let (listed, ()) =
+            join(self.context.registry.list_tags(repository), self.list_vote_repositories(repository)).await;
+        let past = PastReleases::find(&rules, &listed.ok()??, &git_tags.list_versions(&rules));
+
+        let tags = self.read_tags(repository, &past.tags).await.ok()??;
+        let images =
+            tags.by_digest.iter().flat_map(|(digest, listed)| listed.iter().map(|tag| (&tag.name, *digest)));
+        if past.tags.is_empty() || !past.are_moving_tags_ahead(&images.collect()) {
+            return None;
+        }
+
+        let read = self.judge_repository(tags, None).await;
+        let mut tasks = read.status.rows.iter().filter_map(|row| row.job.as_ref());
+        let is_idle = tasks.all(|task| {
+            task.returned_tags.is_empty()
+                && matches!(task.step, JobStep::Nothing | JobStep::Skip(SkipCause::GitTagMissing(_)))
+        });
+        is_idle.then_some(read)
+    }
+
     /// For `publish`, `public` chooses the images.
     async fn read_repository<'r>(
         &self,
         repository: &'r Repository,
         public: Option<&PublicImages<'_>>,
     ) -> ReadRepository<'r> {
-        let mut status = RepositoryStatus::new(repository.clone());
-        let (tags, ()) = join(self.read_tags(repository), self.list_vote_repositories(repository)).await;
-        let tags = match tags {
-            Ok(Some(tags)) => tags,
+        let none = &BTreeSet::new();
+        match join(self.read_tags(repository, none), self.list_vote_repositories(repository)).await.0 {
+            Ok(Some(tags)) => self.judge_repository(tags, public).await,
             unlisted => {
-                status.exists = unlisted.is_err();
-                status.error = unlisted.err();
-                return ReadRepository { status, tags: RepositoryTags::empty(repository) };
+                let status = RepositoryStatus::new(repository.clone());
+                let status = RepositoryStatus { exists: unlisted.is_err(), error: unlisted.err(), ..status };
+                ReadRepository { status, tags: RepositoryTags::empty(repository) }
             }
-        };
+        }
+    }
 
+    async fn judge_repository<'r>(
+        &self,
+        tags: RepositoryTags<'r>,
+        public: Option<&PublicImages<'_>>,
+    ) -> ReadRepository<'r> {
+        let repository = tags.repository;
+        let mut status = RepositoryStatus::new(repository.clone());
         let job = self.job.as_ref().map(|options| (options, self.to_scheduled_job(options, &tags)));
         match (public, &job) {
             (Some(wanted), _) => Box::pin(self.add_public_rows(wanted, &tags, &mut status)).await,

@@ -141,6 +141,7 @@ impl StatusRun<'_> {
     pub(super) async fn read_tags<'r>(
         &self,
         repository: &'r Repository,
+        skipped: &BTreeSet<Tag>,
     ) -> Result<Option<RepositoryTags<'r>>, Error> {
         let registry = &self.context.registry;
         let Some(listed) = registry.list_tags(repository).await? else { return Ok(None) };
@@ -150,7 +151,7 @@ impl StatusRun<'_> {
         let rules = rules_by_policy.find(|rules| !rules.is_empty()).unwrap_or_default();
         let mut wanted: Vec<_> = listed
             .iter()
-            .filter(|tag| !is_attachment_tag(tag))
+            .filter(|tag| !is_attachment_tag(tag) && !skipped.contains(tag))
             .map(|tag| ListedTag::new(tag, &rules))
             .collect();
         if !self.lists_kept_objects {
@@ -160,6 +161,7 @@ impl StatusRun<'_> {
         wanted.sort_by_cached_key(|tag| Reverse(tag.priority()));
         let left_out = if self.reads_all { 0 } else { wanted.len().saturating_sub(MAX_STATUS_TAGS) };
         wanted.truncate(wanted.len() - left_out);
+        let left_out = left_out + skipped.len();
 
         let work: Vec<_> = wanted.into_iter().map(|tag| (tag, progress::RESOLVING.add_work(1))).collect();
         let reads = work.into_iter().map(|(tag, work)| async move {

@@ -85,6 +85,16 @@ impl<'a> Project<'a> {
         command
     }
 
+    /// The folder of an empty git repository whose `origin` is `source.bundle`.
+    pub fn link_to_git_bundle(&self) -> PathBuf {
+        let folder = self.folder.path();
+        if !folder.join("scheduled").exists() {
+            run_git(folder, &["init", "--quiet", "scheduled"]);
+            run_git(&folder.join("scheduled"), &["remote", "add", "origin", "source.bundle"]);
+        }
+        folder.join("scheduled/.git")
+    }
+
     /// Pushes the policy to a git remote, and returns the folder of a checkout. That checkout only has the key of the log.
     pub fn push_policy(&self) -> PathBuf {
         let folder = self.folder.path();

@@ -68,7 +68,8 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
         git -C ../forge add .; git -C ../forge -c user.name=a -c user.email=a@r.example commit -qm policy",
     );
     // Only a line with `APP` gets the options for the registry.
-    run_examples(&user, "promote", &[("30m", "1m"), ("promote 1.4.2", "promote 1.4.2 # APP")]);
+    let connected = [("promote 1.4.2", "promote 1.4.2 # APP"), ("--ready", "--ready # APP")];
+    run_examples(&user, "promote", &[("30m", "1m"), connected[0], connected[1]]);
 
     let digest = prepare("quorate resolve APP:1.4.2");
     run_examples(&user, "resolve", &[]);

@@ -75,12 +75,12 @@ fn list_variables(help: &str) -> Vec<&str> {
 }
 
 #[test]
-fn the_help_of_the_four_main_commands_has_at_most_800_lines() {
+fn the_help_of_the_four_main_commands_has_at_most_850_lines() {
     let commands = ["assemble", "attest", "promote", "verify"];
     let pages = commands.map(|command| help_at_80_columns(command, &[])).concat();
 
     assert_eq!(pages.lines().find(|line| line.chars().count() > 80), None);
-    assert!(pages.lines().count() <= 800, "{} lines", pages.lines().count());
+    assert!(pages.lines().count() <= 850, "{} lines", pages.lines().count());
     assert_eq!(stdout_of(&["help", "attest"]), stdout_of(&["attest", "--help"]));
 }
 
@@ -103,7 +103,8 @@ fn the_help_has_the_usual_options_first_and_the_rare_ones_last() {
 
 #[test]
 fn the_help_shows_a_regular_variable_only_while_it_is_set() {
-    let irregular = ["QUORATE_PROMOTE_TAG=", "QUORATE_PROMOTE_REF=", "QUORATE_PROMOTE_KEY="];
+    let irregular =
+        ["QUORATE_PROMOTE_TAG=", "QUORATE_PROMOTE_REF=", "QUORATE_PROMOTE_KEY=", "QUORATE_PROMOTE_ONLY="];
     assert_eq!(list_variables(&help_at_80_columns("promote", &[])), irregular);
 
     // An option of the command, an empty value, an option of every command, and a former name.

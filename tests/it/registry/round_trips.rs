@@ -4,12 +4,15 @@
 //! that independent requests overlap.
 
 use std::cell::RefCell;
+use std::process::Command;
 use std::time::Duration;
 
 use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, RegistryOptions};
-use quorate_support::TestEnv;
 use quorate_support::waiting::with_rising_latency;
+use quorate_support::{ProgramOutput, TestEnv};
 use quorate_types::oci::media_type;
+
+use crate::promotion::tagged_project::TaggedProject;
 
 /// Measures commands on a registry with this latency.
 struct RequestMeter {
@@ -47,9 +50,14 @@ impl RequestMeter {
     /// Runs a command. Fails if it sends too many requests, and notes if too many wait for one another.
     #[track_caller]
     fn assert_cost(&self, env: &TestEnv, arguments: &[&str], requests: usize, depth: usize) {
+        self.assert_cost_of(env, env.command(arguments), requests, depth);
+    }
+
+    #[track_caller]
+    fn assert_cost_of(&self, env: &TestEnv, mut command: Command, requests: usize, depth: usize) {
         env.bed.registry.clear_requests();
         env.bed.registry.set_latency(self.latency);
-        env.quorate(arguments).exits(0);
+        ProgramOutput::from_command(&mut command).exits(0);
         env.bed.registry.set_latency(Duration::ZERO);
         let log = env.bed.registry.requests();
         let shown: Vec<String> =
@@ -57,8 +65,8 @@ impl RequestMeter {
         assert!(log.len() <= requests, "{} requests, not {requests}:\n{}", log.len(), shown.join("\n"));
         let deep = env.bed.registry.depth();
         if deep > depth {
-            let (command, shown) = (arguments.join(" "), shown.join("\n"));
-            self.too_deep.borrow_mut().push(format!("{command}: depth {deep}, not {depth}:\n{shown}"));
+            let (arguments, shown) = (Vec::from_iter(command.get_args()), shown.join("\n"));
+            self.too_deep.borrow_mut().push(format!("{arguments:?}: depth {deep}, not {depth}:\n{shown}"));
         }
     }
 }
@@ -278,6 +286,21 @@ fn attest_in_a_merge_job() {
                 });
                 assert_eq!(downloads.count(), 1, "{digest}");
             }
+        }
+    });
+}
+
+#[test]
+fn release() {
+    with_meter(|meter| {
+        for (referrers, requests, depth) in [(true, 60, 20), (false, 71, 25)] {
+            let project = TaggedProject::in_env(start_bearer_env(referrers).with_quorum(1));
+            let env = &project.env;
+            project.build("v1.4.2", "build");
+
+            let job = project
+                .job_command("refs/tags/v1.4.2", "quorate release --digests ../digests --key ../github.key");
+            meter.assert_cost_of(env, job, requests, depth);
         }
     });
 }

@@ -70,6 +70,10 @@ impl Registry {
 
     /// A client that downloads each manifest and blob once. Clients that are derived from it share the downloads.
     pub fn with_download_cache(&self) -> Self {
+        if self.seen_content().is_some() {
+            return self.clone();
+        }
+
         let seen = SeenContent(Arc::new(Mutex::new(RecentlyUsed::new(SEEN_GENERATION_BYTES))));
         let store = ContentStore::new(RUN_GENERATION_BYTES, None);
         self.with_stored_content(store, Confirmation::OncePerRepository(seen))

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect, key,
-    man, monitor, nar_hash, node, pack, policy, promote, publish, push, rebuild, rebuild_check, resolve,
-    status, transaction, verify, webhook,
+    man, monitor, nar_hash, node, pack, policy, promote, publish, push, ready, rebuild, rebuild_check,
+    release, resolve, status, transaction, verify, webhook,
 };
 
 /// Generates the schema of one Rust type.
@@ -202,6 +202,12 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         ],
     },
     DocumentSchema {
+        name: "promote-ready",
+        title: "quorate promote --ready",
+        description: "The promotions that were due, and the releases that need attention.",
+        variants: &[schema_with_media_type::<ready::ReadyJson>, ERROR_SCHEMA],
+    },
+    DocumentSchema {
         name: "publish",
         title: "quorate publish",
         description: "The result for each offered tag, and the check of the public tags.",
@@ -228,6 +234,12 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         title: "quorate rebuild --check",
         description: "Whether two builds of a checkout are the same, and the inputs that will drift.",
         variants: &[schema_with_media_type::<rebuild_check::CheckJson>, ERROR_SCHEMA],
+    },
+    DocumentSchema {
+        name: "release",
+        title: "quorate release",
+        description: "The documents of the steps of a release.",
+        variants: &[schema_with_media_type::<release::ReleaseJson>, ERROR_SCHEMA],
     },
     DocumentSchema {
         name: "resolve",

@@ -36,7 +36,8 @@ pub(crate) enum FieldForm<'a> {
     // These forms are about the whole field.
     Annotations,
     Attachments,
-    VerifyDocument,
+    /// The whole document with this name.
+    Document(&'a str),
     OrNull,
     NonEmptySet,
     /// Documents of earlier releases lack the field, so the schema does not require it.
@@ -82,7 +83,7 @@ impl FieldForm<'_> {
             }
             Self::Annotations => *field = refer_to_common("annotations"),
             Self::Attachments => *field = refer_to_common("attachments"),
-            Self::VerifyDocument => *field = json!({ "$ref": "verify.v1.json" }),
+            Self::Document(name) => *field = json!({ "$ref": format!("{name}.v1.json") }),
             Self::OrNull => *field = allow_null(field.take()),
             Self::NonEmptySet => {
                 field["minItems"] = 1.into();

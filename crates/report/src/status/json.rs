@@ -92,9 +92,11 @@ json_types! {
         action: &'static str as Words(&["none", "promote", "skip", "fail"]),
         /// The values of `--tag` for the promotion.
         tags: Vec<&'a str>,
+        /// The tags that first return to this release from a withdrawn one, whatever the action is.
+        returned_tags: Vec<String> as AddedLater,
         /// Why the job skips the release, or fails.
         cause: Option<&'static str>
-            as Words(&["git-tag-missing", "replaced", "no-version-tag", "dissent", "refused", "tags-behind"]),
+            as Words(&["git-tag-missing", "replaced", "no-version-tag", "dissent", "refused", "tags-behind", "withdrawn"]),
         detail: Option<&'a str>,
         remedies: Vec<RemedyJson<'a>>,
     }
@@ -207,13 +209,15 @@ fn to_promotion_json(promotion: &Promotion) -> PromotionJson<'_> {
     }
 }
 
-fn to_job_task_json(JobTask { step, detail, remedies }: &JobTask) -> JobTaskJson<'_> {
+fn to_job_task_json(JobTask { step, returned_tags, detail, remedies }: &JobTask) -> JobTaskJson<'_> {
     let (action, cause) = match step {
         JobStep::Nothing => ("none", None),
         JobStep::Promote(_) => ("promote", None),
         JobStep::Skip(SkipCause::GitTagMissing(_)) => ("skip", Some("git-tag-missing")),
         JobStep::Skip(SkipCause::Replaced(_)) => ("skip", Some("replaced")),
         JobStep::Skip(SkipCause::NoVersionTag(_)) => ("skip", Some("no-version-tag")),
+        JobStep::Skip(SkipCause::Withdrawn(_)) => ("skip", Some("withdrawn")),
+        JobStep::Fail(FailureCause::Withdrawn(_)) => ("fail", Some("withdrawn")),
         JobStep::Fail(FailureCause::Dissent) => ("fail", Some("dissent")),
         JobStep::Fail(FailureCause::Refused) => ("fail", Some("refused")),
         JobStep::Fail(FailureCause::TagsBehind(_)) => ("fail", Some("tags-behind")),
@@ -221,7 +225,14 @@ fn to_job_task_json(JobTask { step, detail, remedies }: &JobTask) -> JobTaskJson
     let tags =
         if let JobStep::Promote(tags) = step { tags.iter().map(Tag::as_str).collect() } else { Vec::new() };
 
-    JobTaskJson { action, tags, cause, detail: detail.as_deref(), remedies: to_remedies_json(remedies) }
+    JobTaskJson {
+        action,
+        tags,
+        returned_tags: to_strings(returned_tags),
+        cause,
+        detail: detail.as_deref(),
+        remedies: to_remedies_json(remedies),
+    }
 }
 
 fn to_remedies_json(remedies: &[Remedy]) -> Vec<RemedyJson<'_>> {

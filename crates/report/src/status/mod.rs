@@ -83,7 +83,7 @@ impl Remedy {
     }
 
     /// The remedies for people: the one that most readers need comes last. In JSON, the steps that lose nothing come first.
-    pub(crate) fn sort_for_reading(remedies: &[Self]) -> Vec<&Self> {
+    pub fn sort_for_reading(remedies: &[Self]) -> Vec<&Self> {
         let mut sorted: Vec<_> =
             remedies.iter().filter(|remedy| remedy.rank != RemedyRank::Needless).collect();
         sorted.sort_by_key(|remedy| remedy.rank);

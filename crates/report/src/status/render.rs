@@ -255,6 +255,8 @@ fn list_remarks(report: &StatusReport, row: &ReleaseRow) -> Vec<String> {
             "its commit is already released as {released}, so a further version may be a mistake"
         ));
     }
+    let returned = row.job.iter().flat_map(|task| &task.returned_tags);
+    remarks.extend(returned.map(|tag| format!("the scheduled job moves `{tag}` back to it")));
     remarks.extend(row.job.as_ref().and_then(describe_job_task));
     if let Some(EndingWaiver { builder, until }) = &row.ending_waiver {
         let time_left = format_duration(until.duration_since(report.now));

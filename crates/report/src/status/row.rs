@@ -134,6 +134,8 @@ pub struct Promotion {
 /// What the scheduled job must do with a release.
 pub struct JobTask {
     pub step: JobStep,
+    /// The tags that return to this release from a withdrawn one.
+    pub returned_tags: Vec<Tag>,
     /// The text of the warning or the error.
     pub detail: Option<String>,
     pub remedies: Vec<Remedy>,
@@ -283,7 +285,7 @@ impl RowTag {
 
 impl JobTask {
     pub fn new(step: JobStep) -> Self {
-        Self { step, detail: None, remedies: Vec::new() }
+        Self { step, returned_tags: Vec::new(), detail: None, remedies: Vec::new() }
     }
 }
 

@@ -177,11 +177,16 @@ pub struct JobGitTag {
 }
 
 pub async fn find_git_tag_of_job() -> Option<JobGitTag> {
+    let (commit, git_ref) = find_commit_and_ref_of_job().await?;
+    Some(JobGitTag { name: git_ref?.strip_prefix("refs/tags/")?.to_owned(), commit })
+}
+
+/// `None` outside a CI job.
+pub async fn find_commit_and_ref_of_job() -> Option<(CommitHash, Option<String>)> {
     let job = detect_ci_job(read_variable)?;
-    let name = job.git_ref?.strip_prefix("refs/tags/")?.to_owned();
     // A forge may give the ID of an annotated git tag.
     let id = job.commit?;
-    Some(JobGitTag { name, commit: git::find_commit_of_tag_object(&id).await.unwrap_or(id) })
+    Some((git::find_commit_of_tag_object(&id).await.unwrap_or(id), job.git_ref))
 }
 
 fn read_variable(name: &str) -> Option<String> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
+use tokio::process::Command;
 
 use super::checkout::{parse_commit, read_git_line};
 use super::failure::GitFailure;
@@ -23,10 +24,18 @@ pub struct GitListing {
 /// Lists the git tags, within `time_limit`. A list that is cut off is a failure, because its missing git tags would look deleted.
 pub async fn fetch_git_tags(url: &str, time_limit: Duration) -> Result<GitListing, GitFailure> {
     let remote = GitRemote::with_settings_of(new_git_command(&[]), time_limit).await;
+    list_remote_tags(&remote, url, |arguments| Ok(new_git_command(&[arguments, &[url]].concat()))).await
+}
+
+/// `new_request` completes the arguments of git with the remote, whose address is `url`.
+pub(crate) async fn list_remote_tags(
+    remote: &GitRemote,
+    url: &str,
+    new_request: impl Fn(&[&str]) -> Result<Command, GitFailure>,
+) -> Result<GitListing, GitFailure> {
     let attempt = || async {
         // The branches tell a project without git tags from an answer without any ref.
-        let listing =
-            remote.list_refs(&mut new_git_command(&["ls-remote", "--heads", "--tags", "--", url])).await?;
+        let listing = remote.list_refs(&mut new_request(&["ls-remote", "--heads", "--tags", "--"])?).await?;
         check_is_not_web_page(&listing, url).map(|()| listing)
     };
     let listing = remote.retry_outages(attempt).await?;

@@ -22,7 +22,7 @@ use super::fetch_error::{FetchStage, to_fetch_error};
 use super::project_copy::{ProjectCopy, find_project_copy};
 use super::remote_settings::{GitSettings, RemoteSettings, check_git_version};
 use super::temporary_repository::TemporaryRepository;
-use crate::git::{self, GitFailure, GitFailureKind, GitRemote, check_is_not_web_page};
+use crate::git::{self, GitFailure, GitFailureKind, GitListing, GitRemote, check_is_not_web_page};
 use crate::sync::lock;
 
 const WITHOUT_FILES: &str = "--filter=blob:none";
@@ -245,6 +245,14 @@ impl FetchedCommit {
     /// The commit that the branch has by now.
     pub async fn fetch_again(&self) -> Result<Self, Error> {
         Box::pin(self.source.fetch(FetchStage::Repeat)).await
+    }
+
+    /// The git tags that the remote has now.
+    pub async fn fetch_git_tags(&self) -> Result<GitListing, GitFailure> {
+        let source = &self.source;
+        let new_request =
+            |arguments: &[&str]| source.new_request(&self.repository, &[arguments, &["origin"]].concat());
+        git::list_remote_tags(&source.connection, &source.settings.url, new_request).await
     }
 
     /// Asks the remote whether the branch has changed a file that was read from this commit.

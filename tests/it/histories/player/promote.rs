@@ -40,7 +40,34 @@ impl Player<'_> {
         }
     }
 
+    /// `release` must leave the same tags as `assemble` and this promotion. The history goes on as if neither had run.
+    fn compare_with_release(&mut self, request: &Request<'_>) {
+        let promote = self.list_arguments(request, "");
+        let Some([_, candidate]) = promote.first_chunk().cloned() else { return };
+        let has_other_options = promote
+            .iter()
+            .any(|word| ["--to", "--allow-rollback", "--record", "--ref"].contains(&word.as_str()));
+        if has_other_options || !candidate.ends_with(&format!(":{}", request.commit.candidate_tag())) {
+            return;
+        }
+
+        let (start, unchanged, advice_count) = (self.save_state(), self.save_state(), self.advice.len());
+        // `release` checks the options of its promotion before it assembles.
+        let is_invalid = self.run(&split_arguments("assemble", &[&candidate]), None).is_success()
+            && self.run(&promote, None).code == Some(2);
+        if !is_invalid {
+            let release = [&["release".to_owned()], &promote[1..]].concat();
+            self.compare_with_steps("release", start, |player| drop(player.run(&release, None)));
+        }
+        self.advice.truncate(advice_count);
+        self.restore_state(unchanged);
+    }
+
     fn promote_alone(&mut self, before: &Model, request: &Request<'_>, step: &Step) {
+        if step.is_repeated {
+            self.compare_with_release(request);
+        }
+
         let dry_run = request.has(PromoteOption::DryRunFirst).then(|| self.run_dry(before, request));
         let start = self.save_state();
         let first = self.attempt_promotion(request, step.fault);

@@ -10,7 +10,12 @@ use crate::histories::steps::{RepositoryRole, Step};
 
 impl Player<'_> {
     pub(super) fn publish(&mut self, step: &Step, covers_all: bool) {
-        // The commits of a history do not exist. Git lists the refs in the header of a bundle without them.
+        self.write_git_bundle();
+        self.run_to_completion(step, |player, fault| player.run_publisher(covers_all, fault));
+    }
+
+    /// The commits of a history do not exist. Git lists the refs in the header of a bundle without them.
+    pub(super) fn write_git_bundle(&self) {
         let prefix = self.policy.setup.tag_rules.git_tag_prefix();
         let refs = self
             .git_tags
@@ -18,8 +23,6 @@ impl Player<'_> {
             .map(|(version, commit)| format!("{} refs/tags/{prefix}v{version}\n", commit.hash()));
         self.project
             .write("source.bundle", &format!("# v2 git bundle\n{}\n", refs.collect::<Vec<_>>().concat()));
-
-        self.run_to_completion(step, |player, fault| player.run_publisher(covers_all, fault));
     }
 
     fn run_publisher(&mut self, covers_all: bool, fault: Option<Fault>) -> Outcome {

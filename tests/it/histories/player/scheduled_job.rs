@@ -1,7 +1,8 @@
-//! The scheduled job: the plan of `status`, and one promotion for each of its tasks.
+//! The scheduled job: the plan of `status`, and one promotion for each of its tasks. `promote --ready` must do the same.
 
 use serde_json::Value;
 
+use super::promote::SavedState;
 use super::{Player, split_arguments};
 use crate::histories::faults::Fault;
 use crate::histories::promises::promote::Request;
@@ -24,12 +25,46 @@ impl Player<'_> {
         let model = self.read_model();
         self.record_violation(scheduled_job::check_versions_in_git(&model, &tasks, &self.git_tags));
 
+        let start = self.save_state();
         let mut fault = step.fault;
         for promotion in JobPromotion::list(&tasks) {
             if self.promote_late_version(&promotion, fault.take()) {
                 return self.run_after_interruption(&promotion);
             }
         }
+
+        self.compare_with_steps("promote --ready", start, Self::promote_ready);
+    }
+
+    fn promote_ready(&mut self) {
+        self.write_git_bundle();
+        let mut line = format!("promote --ready {}", self.project.repository(RepositoryRole::Origin));
+        if self.policy.setup.has_release_log {
+            line.push_str(" --release-log-key releases.key");
+        }
+
+        let mut command = self.prepare_command(&split_arguments(&line, &[]));
+        command.env("GIT_DIR", self.project.link_to_git_bundle());
+        let process = self.switchboard.spawn(command, self.project.addresses, None);
+        self.finish(process);
+    }
+
+    /// Runs a command from the state before its steps. The history goes on from the state after the steps.
+    pub(super) fn compare_with_steps(
+        &mut self,
+        command: &str,
+        start: SavedState,
+        run: impl FnOnce(&mut Self),
+    ) {
+        let (of_steps, end, advice_count) = (self.read_model(), self.save_state(), self.advice.len());
+        self.log("for comparison, from the state before these steps:");
+        self.restore_state(start);
+        run(self);
+
+        let of_command = self.read_model();
+        self.record_violation(scheduled_job::check_same_as_steps(command, &of_steps, &of_command));
+        self.advice.truncate(advice_count);
+        self.restore_state(end);
     }
 
     fn run_after_interruption(&mut self, interrupted: &JobPromotion) {

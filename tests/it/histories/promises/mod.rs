@@ -94,6 +94,8 @@ pub enum Promise {
     JobUndoesNoRollback,
     /// The scheduled job promotes each late version, or fails. After an interruption, it completes `latest`, or fails.
     JobHidesNothing,
+    /// `release` and `promote --ready` leave the same tags as the commands of their steps, whose writes have their own promises.
+    CommandEqualsItsSteps,
     /// `publish` only writes to the public repository, and only tags that `verify` approves (invariant 49).
     PublishWritesApprovedTags,
     /// `publish` only creates the tag of a version whose git tag points to its commit (invariant 49).

@@ -13,25 +13,31 @@ use crate::histories::steps::{Promotion, RepositoryRole};
 
 pub type GitTags = BTreeMap<Version, Commit>;
 
-/// A row with the action `promote`.
+/// A promotion in the plan of `status`.
 pub struct JobPromotion {
     pub digest: String,
     pub commit: String,
     pub version: String,
     pub tags: Vec<String>,
+    /// Whether the tags leave a withdrawn release.
+    pub is_return: bool,
 }
 
 impl JobPromotion {
-    /// The oldest comes first.
+    /// The returns come first, and then the oldest version.
     pub fn list(rows: &[Value]) -> Vec<Self> {
         let text = |value: &Value| value.as_str().unwrap().to_owned();
-        let to_promotion = |row: &Value| Self {
+        let to_promotion = |(field, row): (&str, &Value)| Self {
             digest: text(&row["digest"]),
             commit: text(&row["commit"]),
             version: text(&row["version"]),
-            tags: row["job"]["tags"].as_array().unwrap().iter().map(text).collect(),
+            tags: row["job"][field].as_array().unwrap().iter().map(text).collect(),
+            is_return: field == "returnedTags",
         };
-        rows.iter().rev().filter(|row| row["job"]["action"] == "promote").map(to_promotion).collect()
+        let tasks = ["returnedTags", "tags"]
+            .into_iter()
+            .flat_map(|field| rows.iter().rev().map(move |row| (field, row)));
+        tasks.filter(|(field, row)| !row["job"][field][0].is_null()).map(to_promotion).collect()
     }
 }
 
@@ -121,8 +127,13 @@ pub fn check_writes(
         let mut created = task.tags.iter().filter(|tag| !tags.contains_key(*tag));
         let is_line_of_new_version =
             created.any(|created| Version::parse(created).is_some_and(|new| new.is_in_line(tag)));
+        // The promises of each tag write check that a tag only goes back from a withdrawn release.
+        let is_return = task.is_return && tags.get(version) == Some(digest);
         require!(
-            !tags.contains_key(tag) || tags.get(version) != Some(digest) || is_line_of_new_version,
+            !tags.contains_key(tag)
+                || tags.get(version) != Some(digest)
+                || is_line_of_new_version
+                || is_return,
             JobUndoesNoRollback,
             "`{tag}` moved to {version}, which was released before"
         );
@@ -155,11 +166,20 @@ pub fn check_interruption(model: &Model, interrupted: &JobPromotion, tasks: &[Va
         && latest != Some(digest);
 
     let has_task =
-        tasks.iter().any(|task| task["job"]["action"] == "fail" || task["job"]["action"] == "promote");
+        tasks.iter().any(|task| task["job"]["action"] == "fail") || !JobPromotion::list(tasks).is_empty();
     require!(
         has_task || !is_unfinished || !follows_versions || is_on_higher_version,
         JobHidesNothing,
         "{version} lacks `latest`, and the next run succeeds without work"
     );
+    Ok(())
+}
+
+/// `release` and `promote --ready` leave the same tags as the commands of their steps.
+pub fn check_same_as_steps(command: &str, of_steps: &Model, of_command: &Model) -> CheckResult {
+    let [expected, found] =
+        [of_steps, of_command].map(|model| &model.repository(RepositoryRole::Origin).tags);
+    let other = expected.keys().chain(found.keys()).find(|tag| expected.get(*tag) != found.get(*tag));
+    require!(other.is_none(), CommandEqualsItsSteps, "after `{command}`, {other:?} differs");
     Ok(())
 }

@@ -39,7 +39,10 @@ fn each_guide_protects_all_refs_that_its_policy_accepts() {
         let text = read(page);
         let (_, text) = split_before(&text, start);
         // A page without a policy is about the git tags that `init` proposes.
-        let lines = blocks(text, "toml").into_iter().next().unwrap_or_else(|| DEFAULT_REFS.to_owned());
+        let lines = blocks(text, "toml")
+            .into_iter()
+            .find(|block| block.contains("refs = "))
+            .unwrap_or_else(|| DEFAULT_REFS.to_owned());
         let policy = if lines.starts_with("version = ") {
             lines
         } else {
@@ -55,19 +58,34 @@ fn each_guide_protects_all_refs_that_its_policy_accepts() {
 
 #[test]
 fn only_the_protected_git_tags_can_use_the_key_of_a_merge_job() {
+    let text = read("docs/guides/forge.md");
+    let (_, setting) = split_before(&text, "create the environment `release`");
+    let allowed = list_protected_patterns(setting, "allow only");
+    assert!(!allowed.is_empty());
+    assert!(allowed.is_subset(&list_protected_patterns(&text, "Include by pattern")));
+    assert!(setting.contains("with `environment: release`"));
+}
+
+/// A certificate names the workflow, so each job with an identity token could vote.
+#[test]
+fn only_the_merge_job_of_a_printed_workflow_can_sign() {
     for page in [NIX_GUIDE, DOCKER_GUIDE] {
         let text = read(page);
-        let (_, setting) = split_before(&text, "create the environment `release`");
-        let allowed = list_protected_patterns(setting, "allow only");
-        assert!(!allowed.is_empty(), "{page}");
-        assert!(allowed.is_subset(&list_protected_patterns(&text, "**Protect the git tags")), "{page}");
+        assert!(text.contains("require = { source_repository_owner_identifier = "), "{page}");
 
-        let with_key: Vec<String> =
-            blocks(&text, "yaml").into_iter().filter(|block| block.contains("secrets.BUILDER_KEY")).collect();
-        let [workflow] = &with_key[..] else { panic!("{page}: {with_key:?}") };
-        let (other_jobs, merge_job) = split_before(workflow, "  merge:\n");
-        assert!(!other_jobs.contains("secrets."), "{page}");
-        assert!(merge_job.contains("\n    environment: release\n"), "{page}");
+        let mut merge_jobs = 0;
+        for block in blocks(&text, "yaml") {
+            let (others, merge_job) = block.split_once("  merge:\n").unwrap_or((&block, ""));
+            assert!(!others.contains("id-token") && !block.contains("secrets."), "{page}: {block}");
+            assert_eq!(
+                merge_job.contains("id-token: write"),
+                block.contains("quorate release"),
+                "{page}: {block}"
+            );
+            assert!(merge_job.lines().all(|line| line.starts_with("    ")), "{page}: a job follows `merge`");
+            merge_jobs += usize::from(block.contains("quorate release"));
+        }
+        assert_eq!(merge_jobs, 1, "{page}");
     }
 }
 
@@ -98,8 +116,10 @@ fn each_printed_job_that_waits_follows_the_policy() {
         let fetches_policy = job.contains("+refs/heads/") && file != "docs/guides/gitops.md";
         assert!(!fetches_policy && !job.contains("--policy-ref origin/main"), "{file} fetches by hand");
 
-        for wait in job.lines().filter(|line| line.contains("quorate promote ") && line.contains(" --wait "))
-        {
+        for wait in job.lines().filter(|line| {
+            (line.contains("quorate promote ") || line.contains("quorate release "))
+                && line.contains(" --wait ")
+        }) {
             assert!(
                 (wait.contains(" --fetch-policy") || !wait.contains(" --policy"))
                     && !wait.contains("|| true"),
@@ -118,7 +138,7 @@ fn each_printed_job_that_waits_follows_the_policy() {
 fn the_commands_of_a_merge_job_rely_on_their_defaults() {
     for page in [NIX_GUIDE, DOCKER_GUIDE] {
         let workflow =
-            blocks(&read(page), "yaml").into_iter().find(|block| block.contains("secrets.BUILDER_KEY"));
+            blocks(&read(page), "yaml").into_iter().find(|block| block.contains("quorate release"));
         let workflow = workflow.unwrap();
         let (_, job) = split_before(&workflow, "  merge:\n");
         assert_eq!(job.matches("actions/checkout@").count(), 1, "{page}");
@@ -130,11 +150,7 @@ fn the_commands_of_a_merge_job_rely_on_their_defaults() {
             let command = words.next().into_iter();
             command.chain(words.filter(|word| word.starts_with("--"))).collect::<Vec<_>>().join(" ")
         });
-        assert_eq!(
-            commands.collect::<Vec<_>>(),
-            ["assemble --digests", "attest --digests --key", "promote --adopt --wait"],
-            "{page}"
-        );
+        assert_eq!(commands.collect::<Vec<_>>(), ["release --digests --adopt --wait"], "{page}");
     }
 }
 

@@ -198,6 +198,13 @@ impl ImageRule {
         self.find_tag_rule(tag).map(|rule| rule.kind)
     }
 
+    /// Whether a release of `version` gets `tag` from a tag rule, or may get it from a rule with `*`.
+    pub fn has_tag_for_version(&self, tag: &Tag, version: &ReleaseVersion) -> bool {
+        self.find_tag_rule(tag).is_some_and(|rule| {
+            rule.takes_version(tag, version) && rule.derive_tag(Some(version)).is_none_or(|own| own == *tag)
+        })
+    }
+
     /// How `tag` may move, if checks compare it with the release that it points to.
     pub(crate) fn find_checked_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
         find_tag_role(tag, &[self]).kind_in_checks()

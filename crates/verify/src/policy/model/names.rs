@@ -86,6 +86,19 @@ pub(crate) fn is_commit_hash(word: &str) -> bool {
     may_be_commit(word) && word.bytes().any(|b| b.is_ascii_alphabetic())
 }
 
+/// Replaces each byte that an image tag cannot contain by `-`. Jobs and builders spell a git ref in this way.
+pub fn to_tag_characters(name: &str) -> String {
+    let replace = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"._".contains(&byte) { char::from(byte) } else { '-' }
+    };
+    name.bytes().map(replace).collect()
+}
+
+/// Whether deployments follow the tag by default: `latest`, or that of a variant, such as `latest-cuda`.
+pub fn is_latest_tag(tag: &Tag) -> bool {
+    tag.as_str().split('-').any(|word| word == "latest")
+}
+
 /// The words of a name that could be the first digits of a commit.
 pub fn list_commit_words(name: &str) -> impl Iterator<Item = &str> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| may_be_commit(word))

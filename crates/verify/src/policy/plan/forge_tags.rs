@@ -125,6 +125,11 @@ impl TaggedVersions {
         self.of_commit(commit).iter().any(|tagged| tagged.is_same_as(version))
     }
 
+    /// All versions, at any commit.
+    pub fn list_all(&self) -> BTreeSet<&ReleaseVersion> {
+        self.0.values().flatten().collect()
+    }
+
     /// The commits that have this version, unless it is only their moving git tag, such as `v1.4` beside `v1.4.2`.
     pub(super) fn list_commits(&self, version: &ReleaseVersion) -> Vec<CommitHash> {
         let has_version = |versions: &[ReleaseVersion]| {

@@ -9,6 +9,7 @@ pub mod former_release;
 pub mod moves;
 pub mod newest_release;
 pub mod offers;
+pub mod past_releases;
 pub mod planner;
 pub mod previous_release;
 pub mod publisher;
@@ -16,6 +17,7 @@ pub mod release_tags;
 pub mod rollback_mark;
 pub mod scheduled_job;
 pub mod tag_names;
+pub mod withdrawn_tags;
 
 use std::collections::BTreeMap;
 

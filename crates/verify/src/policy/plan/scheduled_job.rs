@@ -76,6 +76,8 @@ pub enum SkipCause {
     Replaced(ReleaseVersion),
     /// The job would only move these tags, so it cannot tell a late version from a rollback.
     NoVersionTag(Vec<Tag>),
+    /// The release is withdrawn, and no other one takes these tags.
+    Withdrawn(Vec<Tag>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,6 +86,8 @@ pub enum FailureCause {
     Refused,
     /// The version is released, and these tags point to older images.
     TagsBehind(Vec<Tag>),
+    /// Like [`SkipCause::Withdrawn`], and one of the tags is `latest`.
+    Withdrawn(Vec<Tag>),
 }
 
 /// The text before the commit in a tag such as `git-cuda-COMMIT-v1.4.2`, and the commit.
@@ -94,6 +98,20 @@ pub fn split_candidate_tag(tag: &Tag) -> Option<(&str, CommitHash)> {
         let mut starts = COMMIT_LENGTHS.iter().filter_map(|length| end.checked_sub(*length));
         starts.find_map(|start| Some((&name[..start], name[start..end].parse().ok()?)))
     })
+}
+
+impl JobStep {
+    /// A tag that this run writes is no longer behind.
+    pub(super) fn clear_tags_behind(steps: &mut [Self], written: &BTreeSet<Tag>) {
+        for step in steps {
+            if let Self::Fail(FailureCause::TagsBehind(tags)) = step {
+                tags.retain(|tag| !written.contains(tag));
+                if tags.is_empty() {
+                    *step = Self::Nothing;
+                }
+            }
+        }
+    }
 }
 
 impl ScheduledJob {
@@ -133,15 +151,7 @@ impl ScheduledJob {
             steps[index] = step;
         }
 
-        // A tag that this run gives to a newer version is no longer behind.
-        for step in &mut steps {
-            if let JobStep::Fail(FailureCause::TagsBehind(tags)) = step {
-                tags.retain(|tag| !written.contains(tag));
-                if tags.is_empty() {
-                    *step = JobStep::Nothing;
-                }
-            }
-        }
+        JobStep::clear_tags_behind(&mut steps, &written);
         steps
     }
 
@@ -308,7 +318,7 @@ impl ScheduledJob {
         }
     }
 
-    fn has_git_tag(&self, release: &JobRelease, version: &ReleaseVersion) -> bool {
+    pub(super) fn has_git_tag(&self, release: &JobRelease, version: &ReleaseVersion) -> bool {
         self.has_version_in_git(&release.commit, version) && !release.untagged_versions.contains(version)
     }
 
@@ -346,7 +356,7 @@ impl JobRelease {
         }
     }
 
-    fn version_of<'a>(&'a self, tag: &'a ReleaseTag) -> &'a ReleaseVersion {
+    pub(super) fn version_of<'a>(&'a self, tag: &'a ReleaseTag) -> &'a ReleaseVersion {
         tag.version.as_ref().unwrap_or(&self.version)
     }
 

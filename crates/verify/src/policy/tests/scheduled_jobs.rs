@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::plan::forge_tags::ForgeTags;
+use crate::policy::plan::past_releases::PastReleases;
 use crate::policy::plan::release_tags::{
     ImageVersions, ReleaseTag, ReleaseTags, TagChange, TagForm, VersionTagName,
 };
@@ -28,6 +29,9 @@ struct JobCase {
     prefix: Option<String>,
     git_tags: Option<BTreeMap<String, u64>>,
     old_version: Option<String>,
+    #[serde(default)]
+    withdrawn_tags: Vec<String>,
+    withdrawn_step: Option<String>,
     releases: Vec<ReleaseCase>,
 }
 
@@ -150,6 +154,8 @@ fn describe_step(step: &JobStep) -> String {
         JobStep::Skip(SkipCause::GitTagMissing(version)) => format!("skip: no git tag of {version}"),
         JobStep::Skip(SkipCause::Replaced(version)) => format!("skip: replaced by {version}"),
         JobStep::Skip(SkipCause::NoVersionTag(tags)) => format!("skip: only moves {}", join(tags)),
+        JobStep::Skip(SkipCause::Withdrawn(tags)) => format!("skip: {} withdrawn", join(tags)),
+        JobStep::Fail(FailureCause::Withdrawn(tags)) => format!("fail: {} withdrawn", join(tags)),
         JobStep::Fail(FailureCause::Dissent) => "fail: dissent".to_owned(),
         JobStep::Fail(FailureCause::Refused) => "fail: refused".to_owned(),
         JobStep::Fail(FailureCause::TagsBehind(tags)) => format!("fail: {} behind", join(tags)),
@@ -162,7 +168,17 @@ fn each_release_gets_its_step() {
         toml::from_str(include_str!("../../../../../tests/vectors/scheduled-jobs.toml")).unwrap();
     for case in &vectors.case {
         let releases: Vec<_> = case.releases.iter().map(ReleaseCase::to_release).collect();
-        let steps: Vec<_> = case.to_job().plan(&releases).iter().map(describe_step).collect();
+        let job = case.to_job();
+        let withdrawn: Vec<Tag> = case.withdrawn_tags.iter().map(|tag| tag.parse().unwrap()).collect();
+        let mut steps = job.plan(&releases);
+        let returns = job.plan_returns(&withdrawn, &releases, &mut steps);
+        let of_withdrawn = describe_step(&returns.find_step_of_withdrawn(&withdrawn));
+        assert_eq!(of_withdrawn, case.withdrawn_step.as_deref().unwrap_or("nothing"), "{}", case.why);
+
+        let describe = |(step, returned): (&JobStep, &Vec<Tag>)| {
+            returned.iter().fold(describe_step(step), |text, tag| format!("{text}, takes back {tag}"))
+        };
+        let steps: Vec<_> = steps.iter().zip(&returns.by_release).map(describe).collect();
         let expected: Vec<_> = case.releases.iter().map(|release| release.step.as_str()).collect();
         assert_eq!(steps, expected, "{}", case.why);
     }
@@ -215,4 +231,37 @@ fn the_versions_that_git_has_at_a_commit_are_planned_together() {
         let planned = job.list_planned_versions(&format_commit(1).parse().unwrap(), &parse_version(version));
         assert_eq!(planned, expected.split_whitespace().map(parse_version).collect::<Vec<_>>(), "{version}");
     }
+}
+
+#[test]
+fn an_idle_run_leaves_out_only_the_released_versions_that_lead_no_moving_tag() {
+    let rules = r#"quorum = 2
+        tag = [
+            { name = "{version}", rule = "immutable" },
+            { name = "{major}.{minor}", rule = "newest" },
+            { name = "latest", rule = "newest" },
+        ]"#;
+    let policy = sample_policy(rules, "");
+    let rules = [&policy.image_rules()[0]];
+    let [a, b] = ["a", "b"].map(|digit| digit.repeat(40));
+    // The commit `b` also has the late version 1.0.9.
+    let git_tags = format!("{a} refs/tags/v1.0.0\n{b} refs/tags/v1.0.1\n{b} refs/tags/v1.0.9");
+    let in_git = git_tags.parse::<ForgeTags>().unwrap().list_versions(&rules);
+    let parse = |names: &str| -> Vec<Tag> { names.split(' ').map(|name| name.parse().unwrap()).collect() };
+
+    let listed = parse(&format!(
+        "1.0.0 1.0.1 1.0.2 1.0 1.1.0 1.1 latest git-{a} git-{b} git-v1.0.1 git-v1.0.2 git-v1.2.0 other"
+    ));
+    let past = PastReleases::find(&rules, &listed.iter().cloned().collect(), &in_git);
+    assert_eq!(Vec::from_iter(past.tags.clone()), parse(&format!("1.0.0 1.0.1 git-{a} git-v1.0.1")));
+
+    let are_ahead = |on_old_line: &str| {
+        let on_old_line = parse(on_old_line);
+        let images = listed.iter().map(|tag| (tag, Digest::of(&[u8::from(on_old_line.contains(tag))])));
+        past.are_moving_tags_ahead(&images.collect())
+    };
+    assert_eq!(
+        [are_ahead("1.0.2 1.0"), are_ahead("1.0.2 1.0 latest"), are_ahead("1.0")],
+        [true, false, false]
+    );
 }
