@@ -1,5 +1,5 @@
 //! What follows the last step of a guide for a merge job: a second release, a backport, a git tag that the page does not protect,
-//! and a withdrawal during the wait.
+//! a withdrawal during the wait, a late vote, and a withdrawal of that release.
 
 use quorate_support::peers::process::ServerProcess;
 
@@ -36,6 +36,7 @@ impl FirstMonth<'_, '_> {
         self.release_backport();
         self.refuse_unprotected_git_tag();
         self.withdraw_during_wait();
+        self.release_late_and_withdraw();
     }
 
     fn release_backport(&mut self) {
@@ -57,28 +58,36 @@ impl FirstMonth<'_, '_> {
         self.project.checkout.git(&["switch", "--quiet", "main"]);
     }
 
-    /// act knows no environments, so the job has the key, as on a plan without them. Only the policy stops this git tag.
+    /// act knows no environments, so a job with a key has it, as on a plan without them. Only the policy stops this git tag.
     fn refuse_unprotected_git_tag(&mut self) {
         let workflow = replace_printed(&self.workflow, "tags: [v*]", "tags: ['*']");
         self.commit(&replace_printed(&workflow, self.wait, "--wait 1s"), "9.9.9");
-        self.project.run_workflow_for("refs/tags/9.9.9").exits(1);
+        let reason = if self.workflow.contains("id-token") { "signer-unknown" } else { "ref-not-allowed" };
+        self.project.run_workflow_for("refs/tags/9.9.9").exits(1).logs(reason);
 
         let rebuild = replace_printed(&self.rebuild, "--every 10m", "--output json");
         let round = self.project.run_as_builder(&format!("cd {}\n{rebuild}", self.builder_folder)).exits(0);
         assert!(!round.stdout.contains("9.9.9"), "{}", round.stdout);
 
-        self.verify("git-9.9.9", 1, "ref-not-allowed");
+        self.assert_latest_is_newest();
+    }
+
+    fn release_late_and_withdraw(&mut self) {
+        self.commit(&replace_printed(&self.workflow, self.wait, "--wait 1s"), "v1.8.0");
+        self.project.run_workflow_for("refs/tags/v1.8.0").exits(1).logs("1 (2 needed)");
+        let rebuild = replace_printed(&self.rebuild, "--every 10m", "--ref refs/tags/v1.8.0");
+        self.project.run_as_builder(&format!("cd {}\n{rebuild}", self.builder_folder)).exits(0);
+
+        self.project.run_ready_workflow(self.page, "schedule").exits(0);
+        self.verify("latest", 0, "version 1.8.0");
+
+        self.project.run_script(&format_withdrawal("1.8.0")).exits(0);
+        self.project.run_ready_workflow(self.page, "push").exits(0).logs("a withdrawn release keeps `1.8`");
         self.assert_latest_is_newest();
     }
 
     fn withdraw_during_wait(&mut self) {
-        let steps = read_printed_block("runbooks/roll-back.md", "policy withdraw");
-        let withdraw = replace_printed(steps.lines().next().unwrap(), "1.5.0", "1.7.0");
-        let withdraw = format!(
-            "{}\ngit -c user.name=a -c user.email=a@r.example commit --message Withdraw quorate.toml",
-            withdraw.trim_start_matches("$ ")
-        );
-        self.release_with_second_vote("1.7.0", &withdraw, 1).logs("CVE-2026-1234");
+        self.release_with_second_vote("1.7.0", &format_withdrawal("1.7.0"), 1).logs("CVE-2026-1234");
 
         // The builder has read the withdrawal too.
         assert_contains(&self.project.read("log-of-the-wait"), "withdrawn: CVE-2026-1234");
@@ -127,4 +136,12 @@ impl FirstMonth<'_, '_> {
     fn assert_latest_is_newest(&self) {
         assert_eq!(self.project.tag_digest("latest"), self.project.tag_digest(NEWEST));
     }
+}
+
+/// The command of the runbook, and the commit of its change.
+fn format_withdrawal(version: &str) -> String {
+    let steps = read_printed_block("runbooks/roll-back.md", "policy withdraw");
+    let withdraw = replace_printed(steps.lines().next().unwrap(), "1.5.0", version);
+    let commit = "git -c user.name=a -c user.email=a@r.example commit --message Withdraw quorate.toml";
+    format!("{}\n{commit}", withdraw.trim_start_matches("$ "))
 }

@@ -28,6 +28,7 @@ use super::merge_project::MergeProject;
 use super::raised_quorum::{assert_nothing_needs_attention, preview_policy};
 
 pub(super) const PAGE: &str = "guides/merge-job.md";
+const FORGE_PAGE: &str = "guides/forge.md";
 const BUILDER_PAGE: &str = "guides/rebuilder.md";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -75,7 +76,9 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _,
         services.environment().map(|(name, value)| (name, value.into_string().unwrap())).into();
     project.checkout.environment.push(("QUORATE_INIT_OFFLINE", "true".to_owned()));
     project.add_dockerfile(buildkit);
-    let workflow = release_twice_with_one_vote(&mut project, &read_block("imagetools create"));
+    // These services have no Fulcio, so this project signs as a private one does.
+    let workflow =
+        release_twice_with_one_vote(&mut project, &read_block("imagetools create"), add_merge_job_with_key);
 
     let workflow = take_settings_from_script(&project, &workflow);
     add_second_builder(&mut project, &workflow);
@@ -151,10 +154,10 @@ fn follow_guide_with_flake(
     let mut project = MergeProject::new([act, registry, buildx]);
     project.add_flake(nix, nix2container);
     let steps = read_printed_block(OTHER_JOBS_PAGE, "quorate push");
-    let steps = replace_printed(&steps, "$CANDIDATE", "$IMAGE:git-$GITHUB_REF_NAME");
     let workflow = release_twice_with_one_vote(
         &mut project,
         &replace_build_steps(&read_block("imagetools create"), &steps),
+        add_policy_and_merge_job,
     );
 
     add_second_builder(&mut project, &workflow);
@@ -164,7 +167,7 @@ fn follow_guide_with_flake(
     run_builder_job(&project, &gitea);
 
     let setting = read_printed_block(BUILDER_PAGE, "QUORATE_VOTES_FROM").replace("ghcr.io", gitea.host());
-    let workflow = replace_printed(&workflow, "      CANDIDATE:", &format!("{setting}      CANDIDATE:"));
+    let workflow = replace_printed(&workflow, "  IMAGE: ", &format!("{setting}  IMAGE: "));
     let with_votes = |script: &str| format!("export {}\n{script}", setting.trim().replace(": ", "="));
     project.edit_policy("quorum = 1", "quorum = 2");
     preview_policy(|script| project.shell(&with_votes(script))).exits(0);
@@ -205,10 +208,6 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     for line in read_printed_block(BRANCHES_PAGE, "git_tags = ").lines().chain(["name = \"v{version}\""]) {
         assert_contains(&policy, line);
     }
-    let workflow =
-        replace_printed(&replace_line(&workflow, "CANDIDATE: ", ""), "    env:\n    steps:", "    steps:");
-    let workflow =
-        replace_line(&workflow, "quorate assemble", &read_printed_block(BRANCHES_PAGE, "GITHUB_ENV"));
     project.release(&workflow, "web/v1.4.2").exits(0);
     let newest = project.tag_digest("v1.4.2");
 
@@ -224,6 +223,11 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
     project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/web/v*"), rule);
     project.edit_policy(r#"["refs/tags/web/v*"]"#, r#"["refs/tags/web/v*", "refs/heads/main"]"#);
+    let identity = policy.split_inclusive('\n').find(|line| line.contains("san = ")).unwrap();
+    project.edit_policy(
+        identity,
+        &format!("{identity}{}", identity.replace("refs/tags/web/v*", "refs/heads/main")),
+    );
     let condition = "github.ref_type == 'tag'";
     let for_branch = format!("{condition} {}", read_code_span(BRANCHES_PAGE, "|| github.ref"));
     add_second_builder(&mut project, &replace_printed(&workflow, condition, &for_branch));
@@ -241,11 +245,15 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
 }
 
 /// Releases 1.4.1 with the former workflow, and 1.4.2 and 1.4.3 with the new merge job. Returns the new workflow.
-fn release_twice_with_one_vote(project: &mut MergeProject<'_>, before: &str) -> String {
+fn release_twice_with_one_vote(
+    project: &mut MergeProject<'_>,
+    before: &str,
+    add_merge_job: fn(&mut MergeProject<'_>, &str) -> String,
+) -> String {
     project.release(before, "v1.4.1").exits(0);
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.1"));
 
-    let workflow = add_policy_and_merge_job(project, before);
+    let workflow = add_merge_job(project, before);
     let log = project.release(&workflow, "v1.4.2").exits(0).log;
     for output in ["tagged git-v1.4.2", "✓ attested", "✓ 1.4.2"] {
         assert_shown(project, output, &log);
@@ -266,19 +274,31 @@ fn release_twice_with_one_vote(project: &mut MergeProject<'_>, before: &str) -> 
     // The build jobs of a branch run as before, and the merge job leaves them alone.
     project.commit(&workflow, "unreleased");
     let log = project.run_workflow_for("refs/heads/main").exits(0).log;
-    assert!(!log.contains("quorate assemble"), "{log}");
+    assert!(!log.contains("quorate release"), "{log}");
     workflow
 }
 
-/// Creates the policy and its key. Returns the workflow with the new merge job.
+/// Creates the policy. Returns the workflow with the new merge job.
 fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> String {
     let init = project.run_script(&read_block("--only policy")).exits(0);
     assert_contains(&init.stderr, &project.fill_in_registry("image       ghcr.io/acme/app ("));
+    project.pin_owner(PAGE);
+    replace_merge_job(before)
+}
+
+fn add_merge_job_with_key(project: &mut MergeProject<'_>, before: &str) -> String {
+    project.run_script(&read_printed_block(FORGE_PAGE, "--only policy")).exits(0);
     project.checkout.secrets = vec![("BUILDER_KEY", project.read("github.key"))];
     fs::remove_file(project.checkout.path("github.key")).unwrap();
 
+    let environment = format!("    {}\n", read_code_span(FORGE_PAGE, "environment: "));
+    let workflow = replace_line(&replace_merge_job(before), "id-token: write", &environment);
+    replace_line(&workflow, "quorate release", &read_printed_block(FORGE_PAGE, "quorate release"))
+}
+
+fn replace_merge_job(before: &str) -> String {
     let build_jobs = before.split_once("  merge:\n").map_or(before, |(build_jobs, _)| build_jobs);
-    build_jobs.to_owned() + &read_block("quorate attest")
+    build_jobs.to_owned() + &read_block("quorate release")
 }
 
 /// Generates `build-image`. Returns the workflow whose build job takes its settings from that script.
@@ -320,7 +340,8 @@ fn add_second_builder(project: &mut MergeProject<'_>, workflow: &str) {
 fn set_up_builder_job(project: &MergeProject<'_>, gitea: &Gitea) {
     let checkout = &project.checkout;
     let of_this_machine = [("QUORATE_SOURCE_URI", SOURCE.to_owned()), ("QUORATE_MIN_FREE", "0".to_owned())];
-    let variables = checkout.environment.iter().chain(&of_this_machine);
+    let variables =
+        checkout.environment.iter().filter(|(name, _)| !name.starts_with("ACTIONS_")).chain(&of_this_machine);
     let settings: Vec<String> = variables.map(|(name, value)| format!("{name}: {}", json!(value))).collect();
 
     let jobs =

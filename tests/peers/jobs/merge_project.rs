@@ -5,9 +5,10 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use quorate_bed::{RegistryOptions, client};
+use quorate_bed::issuer::github_job;
+use quorate_bed::{Fulcio, Issuer, RegistryOptions, client, keyless_root};
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
-use quorate_support::{ProgramOutput, clean_command, without_root};
+use quorate_support::{GITHUB_ISSUER, ProgramOutput, clean_command, without_root};
 use serde_json::json;
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
@@ -30,6 +31,9 @@ pub(super) struct MergeProject<'a> {
     /// The description of the repository on the forge.
     pub(super) description: &'static str,
     registry: RealRegistry,
+    /// It gives the jobs their identity.
+    issuer: Issuer,
+    _fulcio: Fulcio,
     /// Commits are an hour apart, so that their order does not depend on the speed of the test.
     commit_time: i64,
 }
@@ -38,7 +42,14 @@ impl<'a> MergeProject<'a> {
     /// The jobs get a `docker` that only has the plugin buildx.
     pub(super) fn new([act, registry, buildx]: [&'a Path; 3]) -> Self {
         let mut checkout = Checkout::new(act, RegistryOptions::default());
+        let issuer = Issuer::start(GITHUB_ISSUER);
+        let fulcio = Fulcio::start(&[&issuer]);
+        let bed = &checkout.env.bed;
+        checkout.env.write("root.json", keyless_root(&[&bed.log], &[], &[&bed.tsa], &[&fulcio]).to_string());
         checkout.environment = vec![
+            ("ACTIONS_ID_TOKEN_REQUEST_URL", issuer.request_url()),
+            ("ACTIONS_ID_TOKEN_REQUEST_TOKEN", Issuer::REQUEST_TOKEN.to_owned()),
+            ("QUORATE_FULCIO_URL", fulcio.url()),
             ("QUORATE_TRUSTED_ROOT", checkout.path("root.json").display().to_string()),
             ("QUORATE_REKOR_URL", checkout.env.bed.log.url()),
             ("QUORATE_TSA_URL", checkout.env.bed.tsa.url()),
@@ -63,7 +74,8 @@ impl<'a> MergeProject<'a> {
 
         let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Open);
         let commit_time = jiff::Timestamp::now().as_second() - 24 * SECONDS_PER_HOUR;
-        let project = Self { checkout, description: "An app", registry, commit_time };
+        let project =
+            Self { checkout, description: "An app", registry, issuer, _fulcio: fulcio, commit_time };
         // The forge has each commit of the maintainer at once. Its default branch is `main`, wherever the maintainer is.
         let forge = r#"mkdir -p "$HOME"
             git init --quiet --bare --initial-branch=main ../app.git
@@ -115,8 +127,23 @@ impl<'a> MergeProject<'a> {
         self.run_script("nix store ping").exits(0);
     }
 
-    /// Commits all changes, with this workflow, and with `version` as the content of the image.
-    pub(super) fn commit(&mut self, workflow: &str, version: &str) {
+    /// Pins the owner's ID in the new policy, as the page shows.
+    pub(super) fn pin_owner(&self, page: &str) {
+        let printed = read_printed_block(page, "identities = ");
+        let (_, field) = printed.split_once(", require = ").unwrap();
+        let end = "/v*\" },\n]\n";
+        self.edit_policy(end, &format!("/v*\", require = {field}"));
+    }
+
+    /// Runs the page's workflow for late votes on the default branch.
+    pub(super) fn run_ready_workflow(&self, page: &str, event: &str) -> WorkflowResult {
+        self.checkout
+            .env
+            .write("ready.yml", self.adapt_workflow(&read_printed_block(page, "promote --ready")));
+        self.run_event(event, "refs/heads/main", "ready.yml")
+    }
+
+    fn adapt_workflow(&self, workflow: &str) -> String {
         let mut workflow = self.fill_in_registry(workflow);
         workflow = workflow.replace("OWNER/quorate/", "./").replace("@COMMIT", "");
         for (name, version) in [
@@ -131,9 +158,12 @@ impl<'a> MergeProject<'a> {
 
         // The runners of both platforms are this machine.
         let system = "--system ${{ matrix.arch == 'arm64' && 'aarch64' || 'x86_64' }}-linux";
-        workflow = workflow.replace(" .#image", &format!(" {system} .#image"));
+        workflow.replace(" .#image", &format!(" {system} .#image"))
+    }
 
-        self.checkout.env.write(WORKFLOW, workflow);
+    /// Commits all changes, with this workflow, and with `version` as the content of the image.
+    pub(super) fn commit(&mut self, workflow: &str, version: &str) {
+        self.checkout.env.write(WORKFLOW, self.adapt_workflow(workflow));
         self.checkout.env.write("repository/version", version);
 
         self.commit_time += SECONDS_PER_HOUR;
@@ -157,6 +187,15 @@ impl<'a> MergeProject<'a> {
 
     /// Runs the workflow for a ref of the last commit. If `git_ref` is empty, act looks for one, but misses signed git tags.
     pub(super) fn run_workflow_for(&self, git_ref: &str) -> WorkflowResult {
+        let refs = ["for-each-ref", "--points-at=HEAD", "--format=%(refname)", "refs/heads", "refs/tags"];
+        let found = self.checkout.git(&refs);
+        let own_ref = if git_ref.is_empty() { found.lines().last().unwrap() } else { git_ref };
+        let commit = self.checkout.git(&["rev-parse", "HEAD"]);
+        self.issuer.set_job_claims(github_job("acme/app", "docker.yml", own_ref, &commit));
+        self.run_event("push", git_ref, WORKFLOW)
+    }
+
+    fn run_event(&self, name: &str, git_ref: &str, workflow: &str) -> WorkflowResult {
         let checkout = &self.checkout;
         // Each run has its own artifacts.
         fs::remove_dir_all(checkout.path("artifacts")).unwrap();
@@ -168,9 +207,8 @@ impl<'a> MergeProject<'a> {
             json!({ "description": self.description, "default_branch": checkout.default_branch });
         checkout.env.write("event.json", json!({ "ref": git_ref, "repository": repository }).to_string());
         let payload = format!("--eventpath={}", checkout.path("event.json").display());
-        let event: Vec<&str> =
-            ["push", &payload].into_iter().chain(stubs.iter().map(String::as_str)).collect();
-        checkout.run_for(&event, checkout.path(WORKFLOW).to_str().unwrap())
+        let event: Vec<&str> = [name, &payload].into_iter().chain(stubs.iter().map(String::as_str)).collect();
+        checkout.run_for(&event, checkout.path(workflow).to_str().unwrap())
     }
 
     /// Runs the deploy command of a page in a clone.
@@ -194,7 +232,9 @@ impl<'a> MergeProject<'a> {
         shell.args(["-ec", &self.fill_in_registry(script)]);
         shell.current_dir(self.checkout.path("repository"));
         shell.env("HOME", self.checkout.path("home")).env("PATH", self.checkout.search_path());
-        shell.envs(self.checkout.environment.iter().cloned());
+        shell.envs(
+            self.checkout.environment.iter().filter(|(name, _)| !name.starts_with("ACTIONS_")).cloned(),
+        );
         shell
     }
 

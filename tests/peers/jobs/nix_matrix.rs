@@ -2,7 +2,6 @@
 //!
 //! Only placeholders, addresses, times and the system of each runner are replaced.
 
-use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
@@ -38,9 +37,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 
     vec![
         with_project("copy_to_gets_two_votes", release_with_copy_to),
-        with_project("push_gets_a_late_vote_under_the_name_of_the_commit", release_with_push),
+        with_project("push_gets_a_late_vote", release_with_push),
         with_project("an_unchecked_source_or_an_altered_image_gets_one_vote", refuse_other_releases),
-        peers.trial("nix_matrix::only_the_step_that_votes_has_the_key", [], |[]| check_place_of_key()),
+        peers.trial("nix_matrix::the_job_that_votes_runs_no_nix", [], |[]| check_merge_job()),
     ]
 }
 
@@ -76,10 +75,8 @@ fn release_with_copy_to(project: &mut MergeProject<'_>, workflow: &str) {
 fn release_with_push(project: &mut MergeProject<'_>, workflow: &str) {
     let start = workflow.find(LOGIN_STEP).unwrap();
     let end = workflow.find("      - uses: actions/upload-artifact").unwrap();
-    let candidate = workflow.split_inclusive('\n').find(|line| line.contains("CANDIDATE: ")).unwrap();
     let workflow = without_wait(workflow)
-        .replace(&workflow[start..end], &read_printed_block(OTHER_JOBS_PAGE, "quorate push"))
-        .replace(candidate, &read_printed_block(OTHER_JOBS_PAGE, "CANDIDATE: "));
+        .replace(&workflow[start..end], &read_printed_block(OTHER_JOBS_PAGE, "quorate push"));
 
     release(project, &workflow, "v1.4.2").exits(1).logs("1 (2 needed)");
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.1"));
@@ -89,7 +86,7 @@ fn release_with_push(project: &mut MergeProject<'_>, workflow: &str) {
     assert_eq!(list_build_statuses(&round), ["v1.4.2 voted"; 2]);
 
     project.run_workflow_for("refs/tags/v1.4.2").exits(0);
-    assert_released(project, &format!("git-{}", project.checkout.git(&["rev-parse", "HEAD"])));
+    assert_released(project, "git-v1.4.2");
 }
 
 fn refuse_other_releases(project: &mut MergeProject<'_>, workflow: &str) {
@@ -111,14 +108,10 @@ fn refuse_other_releases(project: &mut MergeProject<'_>, workflow: &str) {
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.1"));
 }
 
-fn check_place_of_key() {
+fn check_merge_job() {
     let workflow = read_block("jobs:");
-    let with_secret: Vec<&str> =
-        workflow.split("\n      - ").filter(|step| step.contains("secrets.")).collect();
-    assert!(matches!(with_secret[..], [step] if step.starts_with("run: quorate attest ")), "{with_secret:?}");
-
     let (_, merge_job) = workflow.split_once("\n  merge:\n").unwrap();
-    assert!(merge_job.contains("secrets.") && !merge_job.contains("nix"), "{merge_job}");
+    assert!(merge_job.contains("id-token") && !merge_job.contains("nix"), "{merge_job}");
 }
 
 /// A project that has released 1.4.1 without votes.
@@ -149,17 +142,16 @@ fn create_project(
     project
 }
 
-/// Creates the keys and the policy, and the folder `app` of the second builder. Returns the workflow.
+/// Creates the key and the policy, and the folder `app` of the second builder. Returns the workflow.
 fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
-    project.run_script(&read_block("generate ../github.key")).exits(0);
-    project.checkout.secrets = vec![("BUILDER_KEY", project.read("github.key"))];
-    fs::remove_file(project.checkout.path("github.key")).unwrap();
     project
         .run_script(&format!("mkdir ../app; cd ../app\n{}", read_block("generate ../basement.key")))
         .exits(0);
 
     let settings = project.run_script(&read_block("--only policy")).exits(0).stderr;
     assert_output_is_shown(&project.fill_in_registry(&read_block("settings of the policy")), &settings);
+    project.pin_owner(PAGE);
+    assert_contains(&project.read("repository/quorate.toml"), &read_block("identities = "));
     project.commit(&read_block("jobs:"), "unreleased");
     project.create_signing_key("app");
     project.checkout.env.write("app/run", project.fill_in_registry(&read_block("exec quorate rebuild")));
@@ -199,8 +191,9 @@ fn assert_released(project: &MergeProject<'_>, candidate: &str) {
         assert_eq!(project.tag_digest(tag), project.tag_digest(candidate), "{tag}");
     }
     let index = project.run_script("docker buildx imagetools inspect --raw ghcr.io/acme/app:latest").exits(0);
+    let commit = project.checkout.git(&["rev-parse", "HEAD"]);
     for architecture in ["amd64", "arm64"] {
-        assert_contains(&index.stdout, &project.tag_digest(&format!("{candidate}-{architecture}")));
+        assert_contains(&index.stdout, &project.tag_digest(&format!("git-{commit}-{architecture}")));
     }
 
     let approved = verify(project, "latest").exits(0).stdout;

@@ -38,10 +38,12 @@ const MANUAL_JOBS: [PrintedJob; 6] = [
 const PULL_REQUEST_JOB: (&str, &str) = ("guides/reproducible.md", "on: pull_request");
 /// The jobs of the manual that have a test of their own: here, in `gitlab.rs`, `late_votes.rs`, `merge_job.rs`, `nix_matrix.rs`
 /// and `staging.rs`.
-const OTHER_JOBS: [(&str, &str); 6] = [
+const OTHER_JOBS: [(&str, &str); 8] = [
     PULL_REQUEST_JOB,
     (super::merge_job::PAGE, "imagetools create"),
+    (super::merge_job::PAGE, "promote --ready"),
     (super::nix_matrix::PAGE, "copyTo"),
+    (super::nix_matrix::PAGE, "promote --ready"),
     ("guides/promote.md", "needs: release"),
     (super::staging::PAGE, "deploy-staging:"),
     ("guides/other-ci.md", "component:"),

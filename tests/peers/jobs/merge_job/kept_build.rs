@@ -114,7 +114,7 @@ fn follow_guide([programs @ .., buildkit, _]: [&Path; 5], former: &str, prepare_
         one_vote = replace_printed(&one_vote, "--adopt previous", &adopt);
     }
     let annotation = read_printed_block(REFERENCE, "QUORATE_ANNOTATION");
-    let one_vote = replace_printed(&one_vote, "      CANDIDATE:", &format!("{annotation}      CANDIDATE:"));
+    let one_vote = replace_printed(&one_vote, "  IMAGE: ", &format!("{annotation}  IMAGE: "));
     project.release(&one_vote, "v1.4.2").exits(0);
 
     let workflow = take_settings_from_script(&project, &one_vote);
@@ -136,7 +136,7 @@ fn assert_small_change(before: &str, after: &str) {
 
     let (build_job, _) = after.split_once("  merge:\n").unwrap();
     assert!(build_job.contains("docker/build-push-action"), "{build_job}");
-    assert!(!build_job.contains("quorate") && !build_job.contains("BUILDER_KEY"), "{build_job}");
+    assert!(!build_job.contains("quorate") && !build_job.contains("id-token"), "{build_job}");
 }
 
 fn release_twice_with_two_votes(project: &mut MergeProject<'_>, workflow: &str) {
