@@ -23,7 +23,7 @@ use super::policy_args::PolicyRefArg;
 use super::policy_loader::{LoadedPolicy, PolicyNeed};
 use super::session::CommandSession;
 use super::timeouts;
-use super::value_parsers::{SeparatedList, flatten_lists, normalize_image_name};
+use super::value_parsers::{SeparatedList, flatten_lists, normalize_image_name, with_job_ref};
 use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
 
 /// Push the image of a build, without a daemon
@@ -53,10 +53,12 @@ pub(super) struct PushArgs {
     #[arg(value_name = "SOURCE", value_parser = BuildOutput::from_str)]
     source: BuildOutput,
     /// Repositories for the image, with or without a tag
-    #[arg(value_name = "TARGET", required = true, value_parser = parse_push_target)]
+    #[arg(value_name = "TARGET", required = true, value_parser = with_job_ref(parse_push_target))]
     targets: Vec<(Repository, Option<Tag>)>,
     /// Further tag in every repository. May be repeated
-    #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PUSH_TAG")]
+    ///
+    /// In each tag, `{ref}` stands for the branch or git tag of the CI job.
+    #[arg(long = "tag", value_name = "TAG", value_parser = with_job_ref(SeparatedList::<Tag>::from_str), env = "QUORATE_PUSH_TAG")]
     tags: Vec<SeparatedList<Tag>>,
     /// Add the tag `git-<commit>`
     #[arg(long, value_name = "COMMIT", env = "QUORATE_TAG_COMMIT")]

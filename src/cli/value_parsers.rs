@@ -10,9 +10,11 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use jiff::SignedDuration;
 use quorate_clients::sigstore::signer::KeySource;
 pub(super) use quorate_image::place::normalize_image_name;
+use quorate_system::ci::origin::find_job_ref;
 use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
 use quorate_verify::policy::TransparencyLevel;
+use quorate_verify::policy::model::names::spell_ref_in_tag;
 use quorate_verify::policy::model::time_values::parse_positive_duration;
 
 /// The separators of a list of names, such as hosts, tags and platforms.
@@ -97,6 +99,23 @@ pub(super) fn transparency_parser() -> impl TypedValueParser<Value = Transparenc
 pub(super) fn parse_image_name<T: FromStr>(text: &str) -> Result<T, T::Err> {
     normalize_image_name(text).parse()
 }
+
+/// The parser of a candidate's tag, in which `{ref}` stands for the branch or git tag of the CI job. Two refs of one commit
+/// can have different images, and `rebuild` must find each under the same spelling.
+pub(super) fn with_job_ref<T, E: Into<ParseError>>(
+    parse: fn(&str) -> Result<T, E>,
+) -> impl Fn(&str) -> Result<T, ParseError> + Clone + Send + Sync {
+    move |text| {
+        if !text.contains("{ref}") {
+            return parse(text).map_err(Into::into);
+        }
+        let git_ref = find_job_ref()
+            .ok_or("`{ref}` needs the CI job of a branch or git tag. Write its name instead")?;
+        parse(&text.replace("{ref}", &spell_ref_in_tag(&git_ref))).map_err(Into::into)
+    }
+}
+
+type ParseError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A platform by any of its names: `linux/arm64`, `arm64`, `aarch64`, `aarch64-linux`.
 #[derive(Debug, Clone)]

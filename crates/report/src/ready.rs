@@ -85,7 +85,7 @@ impl ReadyReport {
     }
 
     /// The release that a later job deploys: the last one for `latest`, or else the last one.
-    fn find_main_promotion(&self) -> Option<&PromoteReport> {
+    pub fn find_main_promotion(&self) -> Option<&PromoteReport> {
         let is_for_latest = |due: &&DuePromotion| due.tags.iter().any(is_latest_tag);
         let has_latest = self.due.iter().any(|due| is_for_latest(&due));
         let promotions = self.due.iter().filter(|due| !has_latest || is_for_latest(due));

@@ -27,7 +27,7 @@ use super::policy_args::PolicyRefArg;
 use super::policy_loader::PolicyNeed;
 use super::session::{CommandSession, OutputFormat};
 use super::value_parsers::{
-    PlatformArg, SeparatedList, flatten_lists, normalize_image_name, parse_image_name,
+    PlatformArg, SeparatedList, flatten_lists, normalize_image_name, parse_image_name, with_job_ref,
 };
 use crate::ops::assemble::IndexType;
 use crate::ops::assemble::options::AssembleOptions;
@@ -68,7 +68,7 @@ Examples:
       --platform linux/amd64,linux/arm64")]
 pub(super) struct AssembleArgs {
     /// Repository for the index, with or without a tag, or an OCI layout (`oci:PATH:tag`)
-    #[arg(value_name = "TARGET", value_parser = parse_index_destination)]
+    #[arg(value_name = "TARGET", value_parser = with_job_ref(parse_index_destination))]
     target: IndexDestination,
     /// Images of single platforms [default: TARGET-amd64 and so on, for the platforms of the policy]
     ///
@@ -77,7 +77,7 @@ pub(super) struct AssembleArgs {
     #[arg(value_name = "SOURCE", value_parser = parse_image_name::<ImageLocation>)]
     sources: Vec<ImageLocation>,
     /// Use the images `TAG-amd64` and so on [default: tag of TARGET]
-    #[arg(long, value_name = "TAG", value_parser = parse_base_tag, env = "QUORATE_FROM_TAGS")]
+    #[arg(long, value_name = "TAG", value_parser = with_job_ref(parse_base_tag), env = "QUORATE_FROM_TAGS")]
     from_tags: Option<BaseTag>,
     /// Use the images whose tags have these endings, such as `x86_64-linux` [default: `amd64` and so on, for each platform]
     #[arg(long = "suffix", visible_alias = "arch", value_name = "SUFFIX", env = "QUORATE_ASSEMBLE_SUFFIX")]
@@ -92,7 +92,9 @@ pub(super) struct AssembleArgs {
     #[arg(long, value_name = "FILE", env = "QUORATE_PLAN")]
     plan: Option<PathBuf>,
     /// Further tag. May be repeated
-    #[arg(long = "tag", value_name = "TAG", env = "QUORATE_ASSEMBLE_TAG")]
+    ///
+    /// In each tag, `{ref}` stands for the branch or git tag of the CI job.
+    #[arg(long = "tag", value_name = "TAG", value_parser = with_job_ref(SeparatedList::<TagArg>::from_str), env = "QUORATE_ASSEMBLE_TAG")]
     tags: Vec<SeparatedList<TagArg>>,
     /// Use the tags and annotations of docker/metadata-action
     ///

@@ -1,5 +1,6 @@
 //! `quorate promote`.
 
+mod job_result;
 mod ready;
 mod steps;
 mod unmerged_policy;
@@ -23,6 +24,7 @@ use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use url::Url;
 
+use self::job_result::JobResultArgs;
 use self::ready::ReadyArgs;
 pub(super) use self::steps::{PromoteSettings, PromotionResources, acknowledge_interrupt};
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -122,6 +124,8 @@ pub(super) struct PromoteArgs {
     #[arg(long, value_name = "FILE", env = "QUORATE_REPORT")]
     report: Option<PathBuf>,
     #[command(flatten)]
+    job_result: JobResultArgs,
+    #[command(flatten)]
     signing: SigningArgs,
 }
 
@@ -130,7 +134,17 @@ impl CliCommand for PromoteArgs {
         "promote",
         &["image", "tags", "policy", "quorum", "wait", "adopt", "ready", "dry_run"],
     )
-    .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url", "only"])
+    .with_rare_options(&[
+        "expect_old",
+        "no_attachments",
+        "verifier_id",
+        "journal",
+        "page_url",
+        "only",
+        "allow_pending",
+        "expect_all_tags",
+        "digest_file",
+    ])
     .with_policy(PolicyNeed::Promote)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
@@ -159,6 +173,7 @@ impl CliCommand for PromoteArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        self.job_result.empty_digest_file()?;
         match (&self.image, self.ready.ready) {
             (Some(PromotionSubject::Release(name)), false) => Box::pin(self.promote_one(name, session)).await,
             (Some(PromotionSubject::Repository(repository)), true) => {
@@ -196,7 +211,7 @@ impl PromoteArgs {
         let job_commit = find_commit_of_job(&image, session).await;
         let settings = PromoteSettings { policy, job_commit, ..self.to_settings(image, session)? };
         let resources = &mut PromotionResources { policy: loaded, ..PromotionResources::default() };
-        Ok(settings.promote(resources, session).await?.into_final())
+        Ok(self.job_result.conclude(settings.promote(resources, session).await?))
     }
 
     fn to_settings(&self, image: ImageName, session: &CommandSession) -> Result<PromoteSettings<'_>, Error> {

@@ -110,6 +110,9 @@ impl PromoteArgs {
             }
         }
 
+        let promoted = report.find_main_promotion().map(|promotion| promotion.verdict.digest);
+        report.failures.extend(self.job_result.write_digest_file(promoted).err());
+
         // The first failure gives the exit code, and is printed last.
         let error = report.list_errors().next().cloned();
         let options = session.typed.to_user_options();
@@ -123,6 +126,7 @@ impl PromoteArgs {
     fn refuse_options_for_one_release(&self) -> Result<(), Error> {
         let options = [
             ("--allow-rollback", self.allow_rollback),
+            ("--expect-all-tags", self.job_result.expect_all_tags),
             ("--expect-commit", self.approval.expect_commit.0.is_some()),
             ("--expect-old", !self.expect_old.is_empty()),
             ("--journal", self.journal.is_some()),

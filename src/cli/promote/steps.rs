@@ -10,8 +10,8 @@ use quorate_clients::registry::{Access, Registry};
 use quorate_judge::requirements::build_requirements;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
 use quorate_report::promote::{PromoteReport, PromotionOutcome};
-use quorate_system::git;
 use quorate_system::interrupt::Interrupt;
+use quorate_system::{ci, git};
 use quorate_terminal::Printer;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
@@ -44,6 +44,9 @@ use crate::ops::promote::{
 
 const LOWER_COPY_HINT: &str =
     "a copy needs the quorum of `verify`. To copy for a lower environment, name it with `--environment`";
+
+const LATE_VOTES_HINT: &str = "when the votes have arrived, a scheduled `quorate promote --ready` releases this version. \
+    Without a schedule, run this job again";
 
 /// What the user has decided about a promotion. None of it depends on the policy, which can change during a wait.
 #[derive(Clone)]
@@ -355,6 +358,8 @@ impl<'a> PromoteSettings<'a> {
         let lacks_quorum_of_copy = matches!(report.verdict.outcome, VerdictOutcome::Short)
             && self.find_quorum_of_copy(policy).is_some();
         let hints = job_hint.into_iter().chain(lacks_quorum_of_copy.then(|| LOWER_COPY_HINT.to_owned()));
+        let is_late = report.is_pending() && self.to.is_none() && ci::is_ci_job();
+        let hints = hints.chain(is_late.then(|| LATE_VOTES_HINT.to_owned()));
         let warnings = report.list_warnings();
         let rollback = (report.needs_rollback_to_move() && !self.allow_rollback).then(|| {
             let command = self.command.with_options(&["--allow-rollback"]);

@@ -91,7 +91,7 @@ impl ReleaseArgs {
             pinned_tag: Some(candidate.tag.clone()),
         };
         promotion.job_commit = match &source {
-            Some(source) => Some(source.commit.clone()).filter(|_| !has_expected_commit(session)),
+            Some(source) => (!has_expected_commit(session)).then(|| source.commit.clone()),
             None => find_commit_of_job(&promotion.image, session).await,
         };
         promotion.git_ref = source.and_then(|source| source.git_ref).or(given.git_ref);
@@ -201,7 +201,7 @@ impl ReleaseArgs {
         let candidate = context.candidate;
         let mut build = self.build.to_stated_build();
         // A checkout on a branch would otherwise vote for that branch.
-        if !origin::has_job_ref() {
+        if origin::find_job_ref().is_none() {
             build.origin.git_ref =
                 build.origin.git_ref.or_else(|| candidate.source.as_ref()?.git_ref.clone());
         }

@@ -293,7 +293,7 @@ impl<'a> VoteInputs<'a> {
     /// The git ref of a vote without `--ref`. `git_ref` is the ref of the CI job or of the checkout.
     async fn derive_ref(&self, git_ref: Option<String>, finder: &VoteRefFinder<'_>) -> Option<String> {
         // The certificate of a CI job names the ref of the job.
-        if git_ref.is_some() && origin::has_job_ref() {
+        if git_ref.is_some() && origin::find_job_ref().is_some() {
             return git_ref;
         }
 

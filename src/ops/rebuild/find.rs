@@ -10,7 +10,7 @@ use quorate_judge::image_parts::{GatheredImage, fetch_required_manifest};
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::mirror::{GitMirror, GitRef};
 use quorate_rebuild::source_check::SourceCheck;
-use quorate_report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
+use quorate_report::rebuild::{RebuildRow, RebuildStatus};
 use quorate_report::style::format_count;
 use quorate_system::clock;
 use quorate_types::error::Error;
@@ -18,7 +18,7 @@ use quorate_types::oci::{Digest, NixSystem, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::ownership::list_version_tags_of_ref;
 use quorate_verify::policy::decision::withdrawn_images::find_platform_withdrawal;
-use quorate_verify::policy::model::names::to_tag_characters;
+use quorate_verify::policy::model::names::{spell_ref_in_tag, to_tag_characters};
 use quorate_verify::policy::moved_git_tag::{ImageUnderTag, find_released_commit};
 use quorate_verify::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, find_platform_manifest, plan_rebuild_actions, rule_allows_ref,
@@ -29,8 +29,6 @@ use quorate_verify::policy::{AgreementLevel, Glob, ReleaseExpectations};
 use super::{RebuildProject, RebuildRun, RebuildTask, TagTimeLimit};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
-/// The workflows shorten the name of a ref to the same length.
-const MAX_REF_IN_TAG: usize = 50;
 
 /// An image that may be the build of a commit.
 struct FoundImage {
@@ -284,8 +282,8 @@ impl RebuildRun<'_> {
             return Ok(None);
         }
 
-        let suffix = to_tag_characters(short_ref_name(&git_ref.name));
-        let with_ref = format!("{}-{suffix:.MAX_REF_IN_TAG$}", self.candidate_tag(&git_ref.commit)?);
+        let with_ref =
+            format!("{}-{}", self.candidate_tag(&git_ref.commit)?, spell_ref_in_tag(&git_ref.name));
         let mut tags = Vec::from_iter(with_ref.parse::<Tag>().ok());
         tags.extend(self.list_version_tags(repository, git_ref));
         tags.extend(self.candidate_tag_of_git_tag(git_ref));

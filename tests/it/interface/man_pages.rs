@@ -103,8 +103,13 @@ fn the_help_has_the_usual_options_first_and_the_rare_ones_last() {
 
 #[test]
 fn the_help_shows_a_regular_variable_only_while_it_is_set() {
-    let irregular =
-        ["QUORATE_PROMOTE_TAG=", "QUORATE_PROMOTE_REF=", "QUORATE_PROMOTE_KEY=", "QUORATE_PROMOTE_ONLY="];
+    let irregular = [
+        "QUORATE_PROMOTE_TAG=",
+        "QUORATE_PROMOTE_REF=",
+        "QUORATE_PROMOTE_KEY=",
+        "QUORATE_PROMOTE_ONLY=",
+        "QUORATE_PROMOTE_DIGEST_FILE=",
+    ];
     assert_eq!(list_variables(&help_at_80_columns("promote", &[])), irregular);
 
     // An option of the command, an empty value, an option of every command, and a former name.

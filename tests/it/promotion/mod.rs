@@ -12,6 +12,7 @@ mod git_host;
 mod git_requests;
 mod hints;
 mod interrupt;
+mod job_result;
 mod journal;
 mod latest_tag;
 mod marks;

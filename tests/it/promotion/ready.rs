@@ -6,19 +6,26 @@ use quorate_support::{ProgramOutput, Release, TestEnv};
 use super::tagged_project::TaggedProject;
 
 /// A version with the votes of these builders. Its candidate is named after its git tag, or with `by_commit` after its commit.
-fn add_candidate(project: &TaggedProject, version: &str, builders: &[&str], by_commit: bool) -> Release {
+pub(super) fn add_candidate(
+    project: &TaggedProject,
+    version: &str,
+    builders: &[&str],
+    by_commit: bool,
+) -> Release {
     let build = project.build(&format!("v{version}"), "build");
     let candidate = format!("git-{}", if by_commit { &build.commit } else { &build.git_tag });
     project.env.quorate(&["assemble", &project.env.reference(&candidate), "--digests", "digests"]).exits(0);
-    builders.iter().for_each(|builder| project.vote(&build, builder, &candidate));
+    for builder in builders {
+        project.vote(&build, builder, &candidate);
+    }
     project.to_release(&build, &candidate)
 }
 
-fn add_late_version(project: &TaggedProject, version: &str) -> Release {
+pub(super) fn add_late_version(project: &TaggedProject, version: &str) -> Release {
     add_candidate(project, version, &["github", "garnix"], false)
 }
 
-fn add_release(project: &TaggedProject, version: &str) -> Release {
+pub(super) fn add_release(project: &TaggedProject, version: &str) -> Release {
     let release = add_late_version(project, version);
     project.env.promote(&release, &[]).exits(0);
     release
@@ -169,6 +176,35 @@ fn a_reviewed_run_only_writes_what_the_dry_run_has_shown() {
     run_ready(&project, &only).exits(0);
     assert_eq!(project.read_output("tags").unwrap(), "1.0\n1.0.0");
     assert_tag(env, "latest", &later);
+}
+
+#[test]
+fn a_reviewed_version_needs_its_own_git_tag_if_its_commit_has_another_release() {
+    let project = TaggedProject::start();
+    let env = &project.env;
+    let mut build = project.build("v2.0.0-rc.1", "build");
+    let candidate = format!("git-{}", build.commit);
+    env.quorate(&["assemble", &env.reference(&candidate), "--digests", "digests"]).exits(0);
+    for builder in ["github", "garnix"] {
+        project.vote(&build, builder, &candidate);
+    }
+    run_ready(&project, "").exits(0);
+
+    build.git_tag = "v2.0.0".to_owned();
+    project.git(&["tag", "v2.0.0"]);
+    for builder in ["github", "garnix"] {
+        project.vote(&build, builder, &candidate);
+    }
+    run_ready(&project, "--dry-run").exits(0);
+    let only = format!("--only {}", project.read_output("due").unwrap());
+
+    project.git(&["tag", "--delete", "v2.0.0"]);
+    run_ready(&project, &only).exits(0);
+    assert_eq!([env.tag_digest("2.0.0"), env.tag_digest("latest")], [None, None]);
+
+    project.git(&["tag", "v2.0.0"]);
+    run_ready(&project, &only).exits(0);
+    assert_tag(env, "latest", &project.to_release(&build, "2.0.0-rc.1"));
 }
 
 #[test]

@@ -100,7 +100,8 @@ impl TaggedProject {
         self.env.write("outputs", "");
 
         let mut job = self.command_at(name, lines);
-        job.env("GITHUB_ACTIONS", "true")
+        job.env("CI", "true")
+            .env("GITHUB_ACTIONS", "true")
             .env("GITHUB_REF", git_ref)
             .env("GITHUB_OUTPUT", self.env.path("outputs"));
         job.env("GITHUB_SERVER_URL", "https://github.com").env("GITHUB_REPOSITORY", "acme/app");

@@ -418,6 +418,11 @@ impl PromoteReport {
         }
     }
 
+    /// Whether the promotion was refused, and its version only waits for the votes of other builders.
+    pub fn is_pending(&self) -> bool {
+        self.outcome() == PromotionOutcome::Refused && quorate_verify::unread_votes::is_pending(&self.verdict)
+    }
+
     /// Whether nothing has moved, and a tag stays on a newer release, from which a rollback would take it.
     pub fn needs_rollback_to_move(&self) -> bool {
         let stays = |tag: &TagReport| {
@@ -507,6 +512,7 @@ impl RenderReport for PromoteReport {
         // Later steps of the job only get an image with its tags.
         let mut outputs = verdict_step_outputs(&self.verdict, self.is_released() && !self.dry_run);
         outputs.push(("outcome", self.outcome().as_str().to_owned()));
+        outputs.extend(self.is_pending().then(|| ("pending", "true".to_owned())));
         if self.outcome().is_success() && !self.dry_run {
             outputs.push(("tags", self.tags_on_release().join("\n")));
         }

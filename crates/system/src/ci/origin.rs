@@ -159,9 +159,9 @@ pub async fn describe_origin_mistake(origin: &BuildOrigin) -> Option<String> {
     ))
 }
 
-/// Whether this process is a CI job for a git ref.
-pub fn has_job_ref() -> bool {
-    detect_ci_job(read_variable).is_some_and(|job| job.git_ref.is_some())
+/// The full git ref of the CI job that this process is.
+pub fn find_job_ref() -> Option<String> {
+    detect_ci_job(read_variable)?.git_ref
 }
 
 /// The name of the CI system whose job this process is, such as "GitLab CI".

@@ -94,6 +94,11 @@ pub fn to_tag_characters(name: &str) -> String {
     name.bytes().map(replace).collect()
 }
 
+/// The part of a candidate's tag for a full git ref. It is short, so that a commit and a platform fit into the tag too.
+pub fn spell_ref_in_tag(git_ref: &str) -> String {
+    format!("{:.50}", to_tag_characters(git_ref.splitn(3, '/').last().unwrap_or(git_ref)))
+}
+
 /// Whether deployments follow the tag by default: `latest`, or that of a variant, such as `latest-cuda`.
 pub fn is_latest_tag(tag: &Tag) -> bool {
     tag.as_str().split('-').any(|word| word == "latest")
