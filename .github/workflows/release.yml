@@ -48,7 +48,8 @@ on:
       late-votes:
         description: >-
           For a scheduled run. The workflow assembles nothing, and promotes each approved version that has a git tag and
-          lacks its version tag. It fails if a builder dissents, or if a tag such as `latest` is behind a released version
+          lacks its version tag. It also moves tags back from withdrawn releases. It fails if a builder dissents, or if a tag
+          such as `latest` is behind a released version
         type: boolean
         default: false
       allow-pending:
@@ -209,8 +210,9 @@ jobs:
       digest: ${{ inputs.digest || steps.index.outputs.digest }}
       quorate: ${{ steps.setup.outputs.built }}
       votes: ${{ steps.votes.outcome }}
-      releases: ${{ steps.late.outputs.releases }}
-      advice: ${{ steps.late.outputs.advice }}
+      pending: ${{ inputs.allow-pending && steps.votes.outputs.pending || '' }}
+      due: ${{ steps.late.outputs.due }}
+      versions: ${{ steps.late.outputs.versions }}
     steps:
       # Only the time is read from this commit. The next checkout replaces its files.
       - if: inputs.commit-time && inputs.digest == '' && inputs.release == '' && !inputs.late-votes
@@ -239,11 +241,6 @@ jobs:
         with:
           built: ${{ inputs.quorate }}
           keep: ${{ inputs.image-name }}-release
-      - id: ref
-        if: inputs.tag-with-ref
-        env:
-          PREFIX: ${{ inputs.commit-prefix }}
-        run: echo "tag=$PREFIX$GITHUB_SHA-$(printf %.50s "$GITHUB_REF_NAME" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_OUTPUT"
       - id: index
         if: inputs.digest == '' && inputs.release == '' && !inputs.late-votes
         uses: $/.github/actions/assemble
@@ -254,7 +251,7 @@ jobs:
             ${{ inputs.arch && format('{0}/{1}{2}:{3}{4}', inputs.registry,
             inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, inputs.commit-prefix, github.sha) || '' }}
           arch: ${{ inputs.arch }}
-          tags: ${{ steps.ref.outputs.tag }}
+          tags: ${{ inputs.tag-with-ref && format('{0}{1}-{2}', inputs.commit-prefix, github.sha, '{ref}') || '' }}
           annotations: ${{ inputs.description && format('org.opencontainers.image.description={0}', inputs.description) }}
           commit-time: ${{ steps.commit.outputs.time }}
           policy: ${{ inputs.policy }}
@@ -273,7 +270,7 @@ jobs:
       # In the next job, a release without votes would hold up hotfixes and withdrawals. That job reports a failure.
       - id: votes
         name: Wait for the votes
-        if: inputs.release == '' && !inputs.late-votes && inputs.wait != ''
+        if: inputs.release == '' && !inputs.late-votes && (inputs.wait != '' || inputs.allow-pending)
         continue-on-error: true
         uses: $/.github/actions/promote
         with:
@@ -288,63 +285,40 @@ jobs:
           evidence-from: ${{ inputs.evidence-from }}
           trusted-root: ${{ inputs.trusted-root }}
           wait: ${{ inputs.wait }}
+          allow-pending: ${{ inputs.allow-pending }}
           anchor-key: ${{ secrets.anchor-key }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
         env:
-          QUORATE_CI: none
-      - if: inputs.late-votes || inputs.release == '' && steps.votes.outcome != 'success'
-        uses: $/.github/actions/late-votes
+          QUORATE_CI: ${{ inputs.allow-pending && 'auto' || 'none' }}
       # Reviewers are only asked if there is something to promote.
       - id: late
-        name: Find late and pending versions
-        if: inputs.late-votes || inputs.release == '' && steps.votes.outcome != 'success'
-        env:
-          IS_LATE: ${{ inputs.late-votes }}
-          ALLOWS_PENDING: ${{ inputs.allow-pending }}
-          REPOSITORY: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}
-          DIGEST: ${{ inputs.digest || steps.index.outputs.digest }}
-          PREFIX: ${{ inputs.commit-prefix }}
-          LATE_VOTES_REMOTE: origin
-          LATE_VOTES_LOGIN: x-access-token:${{ github.token }}
-          GITHUB_TOKEN: ${{ github.token }}
-          LOGIN: ${{ format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
-          ANCHOR_KEY: ${{ secrets.anchor-key }}
-          QUORATE_CREDS_ENV: ${{ secrets.REGISTRY_PASSWORD && format('{0}=LOGIN', inputs.registry) }}
-          QUORATE_RELEASE_LOG_KEY: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
-          QUORATE_PROMOTE_REF: ${{ github.ref || 'any' }}
-          QUORATE_PROMOTE_TAG: ${{ inputs.tags }}
-          QUORATE_POLICY: ${{ inputs.policy }}
-          QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
-          QUORATE_QUORUM: ${{ inputs.quorum }}
-          QUORATE_ADOPT: ${{ inputs.adopt }}
-          QUORATE_VOTES_FROM: ${{ inputs.evidence-from }}
-          QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
-        run: |
-          if [ "$IS_LATE" = true ]; then
-            found="$(late-votes list "$REPOSITORY" "$PREFIX")" || status=$?
-            releases="$(jq -Rnc '[inputs | select(. != "") | split("@")[1] | split(" ") | {digest: .[0], commit: .[1], tags: .[2], version: .[3]}]' <<<"$found")"
-          elif [ "$ALLOWS_PENDING" != true ]; then
-            echo "advice=$(late-votes explain-pending "$REPOSITORY@$DIGEST" "$GITHUB_SHA" 2>/dev/null)" >>"$GITHUB_OUTPUT"
-          elif late-votes is-pending "$REPOSITORY@$DIGEST" "$GITHUB_SHA"; then
-            releases='[]'
-          fi
-          echo "releases=${releases-}" >>"$GITHUB_OUTPUT"
-          exit "${status-0}"
+        name: Find late versions
+        if: inputs.late-votes
+        uses: $/.github/actions/promote
+        with:
+          image: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}
+          ready: true
+          commit-prefix: ${{ inputs.commit-prefix }}
+          tags: ${{ inputs.tags }}
+          policy: ${{ inputs.policy }}
+          policy-digest: ${{ inputs.policy-digest }}
+          quorum: ${{ inputs.quorum }}
+          adopt: ${{ inputs.adopt }}
+          dry-run: true
+          evidence-from: ${{ inputs.evidence-from }}
+          trusted-root: ${{ inputs.trusted-root }}
+          anchor-key: ${{ secrets.anchor-key }}
+          registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
+          registry-password: ${{ secrets.REGISTRY_PASSWORD }}
   # Late versions pass through this job too, so they need the same reviewers.
   promote:
-    name: promote ${{ inputs.image-name }} ${{ matrix.version }}
+    name: promote ${{ inputs.image-name }} ${{ needs.assemble.outputs.versions }}
     needs: assemble
     # A dissent fails the scheduled run, but does not hold up other versions.
     if: >-
-      ${{ !cancelled() && needs.assemble.outputs.releases != '[]'
-      && (needs.assemble.result == 'success' || needs.assemble.outputs.releases != '') }}
-    strategy:
-      fail-fast: false
-      max-parallel: 1
-      matrix:
-        include: >-
-          ${{ fromJSON(needs.assemble.outputs.releases || '[{"version": ""}]') }}
+      ${{ !cancelled() && (needs.assemble.outputs.due != ''
+      || !inputs.late-votes && needs.assemble.result == 'success' && needs.assemble.outputs.pending != 'true') }}
     runs-on: ${{ inputs.runs-on }}
     environment: ${{ inputs.environment }}
     permissions:
@@ -355,10 +329,9 @@ jobs:
       group: quorate-promote-${{ inputs.registry }}/${{ inputs.namespace }}/${{ inputs.image-name }}
       cancel-in-progress: false
       queue: max
-    # GitHub keeps the last value that is not empty. So if a run moves `latest`, its other versions set no output.
     outputs:
-      digest: ${{ (contains(steps.promote.outputs.tags, 'latest') || !contains(needs.assemble.outputs.releases, 'latest')) && steps.promote.outputs.digest || '' }}
-      tags: ${{ (contains(steps.promote.outputs.tags, 'latest') || !contains(needs.assemble.outputs.releases, 'latest')) && steps.promote.outputs.tags || '' }}
+      digest: ${{ steps.promote.outputs.digest }}
+      tags: ${{ steps.promote.outputs.tags }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
@@ -377,44 +350,18 @@ jobs:
       - uses: $/.github/actions/setup
         with:
           built: ${{ needs.assemble.outputs.quorate }}
-      - if: inputs.late-votes
-        uses: $/.github/actions/late-votes
-      # While this job waited for a review, another job may have released the version, and a person may have rolled it back.
-      # If a person repeats the job, it also completes a released version, with its page and its copy.
-      - id: late
-        if: inputs.late-votes
-        env:
-          IMAGE: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}@${{ matrix.digest }}
-          COMMIT: ${{ matrix.commit }}
-          TAGS: ${{ matrix.tags }}
-          LATE_VOTES_REMOTE: origin
-          LATE_VOTES_LOGIN: x-access-token:${{ github.token }}
-          GITHUB_TOKEN: ${{ github.token }}
-          LOGIN: ${{ format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
-          ANCHOR_KEY: ${{ secrets.anchor-key }}
-          QUORATE_CREDS_ENV: ${{ secrets.REGISTRY_PASSWORD && format('{0}=LOGIN', inputs.registry) }}
-          QUORATE_RELEASE_LOG_KEY: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
-          QUORATE_PROMOTE_TAG: ${{ inputs.tags }}
-          QUORATE_POLICY: ${{ inputs.policy }}
-          QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
-          QUORATE_QUORUM: ${{ inputs.quorum }}
-          QUORATE_ADOPT: ${{ inputs.adopt }}
-          QUORATE_VOTES_FROM: ${{ inputs.evidence-from }}
-          QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
-        run: |
-          if [ "${GITHUB_RUN_ATTEMPT:-1}" -gt 1 ]; then
-            tags="$(late-votes repeat "$IMAGE" "$COMMIT" "$TAGS")"
-          else
-            tags="$(late-votes tags "$IMAGE" "$COMMIT")"
-          fi
-          echo "tags=$tags" >>"$GITHUB_OUTPUT"
       - id: promote
-        if: ${{ !inputs.late-votes || steps.late.outputs.tags != '' }}
         uses: $/.github/actions/promote
         with:
-          image: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}${{ inputs.release && ':' || '@' }}${{ inputs.release || matrix.digest || needs.assemble.outputs.digest }}
-          expect-commit: ${{ inputs.release && 'any' || matrix.commit || github.sha }}
-          tags: ${{ steps.late.outputs.tags || inputs.tags }}
+          image: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}${{ !inputs.late-votes && (inputs.release && format(':{0}', inputs.release) || format('@{0}', needs.assemble.outputs.digest)) || '' }}
+          expect-commit: ${{ inputs.release && 'any' || github.sha }}
+          ready: ${{ inputs.late-votes }}
+          only: ${{ needs.assemble.outputs.due }}
+          commit-prefix: ${{ inputs.commit-prefix }}
+          to: ${{ inputs.late-votes && inputs.copy-to || '' }}
+          to-username: ${{ secrets.COPY_USERNAME || github.actor }}
+          to-password: ${{ inputs.late-votes && inputs.copy-to && secrets.COPY_PASSWORD || '' }}
+          tags: ${{ inputs.tags }}
           policy: ${{ inputs.policy }}
           policy-digest: ${{ inputs.policy-digest }}
           quorum: ${{ inputs.quorum }}
@@ -432,12 +379,11 @@ jobs:
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
         env:
           QUORATE_ALLOW_ROLLBACK: ${{ inputs.release != '' && inputs.roll-back && 'true' || 'false' }}
-      - if: failure() && needs.assemble.outputs.advice != ''
-        env:
-          ADVICE: ${{ needs.assemble.outputs.advice }}
-        run: echo "::error title=quorate::$ADVICE"
+          # Otherwise, a later job would deploy another release than the one that a person has entered.
+          QUORATE_EXPECT_ALL_TAGS: ${{ inputs.release != '' }}
+      # A run that fails can still have released a version.
       - id: page
-        if: inputs.page != '' && steps.promote.outputs.image != ''
+        if: ${{ !cancelled() && inputs.page != '' && steps.promote.outputs.image != '' }}
         uses: $/.github/actions/page
         with:
           image: ${{ steps.promote.outputs.image }}
@@ -452,47 +398,21 @@ jobs:
           trusted-root: ${{ inputs.trusted-root }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
-      - if: steps.page.outputs.folder != ''
+      - if: ${{ !cancelled() && steps.page.outputs.folder != '' }}
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: page-${{ inputs.image-name }}
           path: ${{ steps.page.outputs.folder }}
           if-no-files-found: error
           overwrite: true
-      - id: copy
-        name: Find the tags for the copy of a late version
-        if: inputs.late-votes && inputs.copy-to != '' && steps.promote.outputs.image != ''
-        env:
-          IMAGE: ${{ steps.promote.outputs.image }}
-          COMMIT: ${{ matrix.commit }}
-          TAGS: ${{ steps.late.outputs.tags }}
-          TO: ${{ inputs.copy-to }}
-          LATE_VOTES_REMOTE: origin
-          LATE_VOTES_LOGIN: x-access-token:${{ github.token }}
-          GITHUB_TOKEN: ${{ github.token }}
-          LOGIN: ${{ secrets.REGISTRY_PASSWORD && format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
-          TO_LOGIN: ${{ secrets.COPY_PASSWORD && format('{0}:{1}', secrets.COPY_USERNAME || github.actor, secrets.COPY_PASSWORD) }}
-          ANCHOR_KEY: ${{ secrets.anchor-key }}
-          QUORATE_RELEASE_LOG_KEY: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
-          QUORATE_POLICY: ${{ inputs.policy }}
-          QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
-          QUORATE_QUORUM: ${{ inputs.quorum }}
-          QUORATE_ADOPT: ${{ inputs.adopt }}
-          QUORATE_VOTES_FROM: ${{ inputs.evidence-from }}
-          QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
-        run: |
-          logins="${LOGIN:+${IMAGE%%/*}=LOGIN,}${TO_LOGIN:+${TO%%/*}=TO_LOGIN}"
-          tags="$(QUORATE_CREDS_ENV="${logins%,}" late-votes copy-tags "$IMAGE" "$COMMIT" "$TAGS" "$TO")"
-          echo "tags=$tags" >>"$GITHUB_OUTPUT"
-      # Without tags, the action would move all tags that the policy gives the release.
       - name: Copy the release
-        if: inputs.copy-to != '' && steps.promote.outputs.image != '' && (!inputs.late-votes || steps.copy.outputs.tags != '')
+        if: ${{ !cancelled() && !inputs.late-votes && inputs.copy-to != '' && steps.promote.outputs.image != '' }}
         uses: $/.github/actions/promote
         with:
           image: ${{ inputs.release && format('{0}/{1}{2}:{3}', inputs.registry, inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, inputs.release) || steps.promote.outputs.image }}
           to: ${{ inputs.copy-to }}
-          expect-commit: ${{ inputs.release && 'any' || matrix.commit || github.sha }}
-          tags: ${{ steps.copy.outputs.tags || inputs.tags }}
+          expect-commit: ${{ inputs.release && 'any' || github.sha }}
+          tags: ${{ inputs.tags }}
           policy: ${{ inputs.policy }}
           policy-digest: ${{ inputs.policy-digest }}
           quorum: ${{ inputs.quorum }}
@@ -507,14 +427,3 @@ jobs:
           to-password: ${{ secrets.COPY_PASSWORD }}
         env:
           QUORATE_ALLOW_ROLLBACK: ${{ inputs.release != '' && inputs.roll-back && 'true' || 'false' }}
-      # Otherwise, a later job would deploy another release than the one that a person has entered.
-      - name: Check that the entered release has all its tags
-        if: inputs.release != ''
-        env:
-          RESULT: ${{ steps.promote.outputs.json }}
-        run: |
-          others="$(jq -r '[.tags[] | select(.action == "skipped") | .tag] | join(", ")' <<<"$RESULT")"
-          if [ -n "$others" ]; then
-            echo "::error title=quorate::The promotion and any copy have finished, but $others names another release. To move back to this release, start the workflow again with \`roll-back\`"
-            exit 1
-          fi

@@ -901,7 +901,7 @@ quorate:assemble:
     - |
       mkdir -p quorate-indexes
       failed=0 seconds='' ref=''
-      if [ "$QUORATE_JOB_TAG_WITH_REF" = true ]; then ref="$(printf %.50s "$CI_COMMIT_REF_NAME" | tr -c 'A-Za-z0-9._' -)"; fi
+      if [ "$QUORATE_JOB_TAG_WITH_REF" = true ]; then ref='{ref}'; fi
       if [ "$QUORATE_JOB_COMMIT_TIME" != false ]; then seconds="$(git show --no-patch --no-show-signature --format=%ct "$CI_COMMIT_SHA")"; fi
       for images in quorate-images/*; do
         if [ ! -d "$images" ]; then continue; fi
@@ -951,162 +951,6 @@ quorate:promote:
     QUORATE_JOB_COPY_TO: { value: "$[[ inputs.copy-to ]]", expand: false }
     QUORATE_JOB_PREFIX: { value: "$[[ inputs.commit-prefix ]]", expand: false }
     QUORATE_JOB_ALLOW_PENDING: { value: "$[[ inputs.allow-pending ]]", expand: false }
-    QUORATE_JOB_LATE_VOTES:
-      value: |
-        #!/usr/bin/env bash
-        # Prints the work of a job that releases versions after their last vote, as `quorate status --scheduled-job` plans it. It
-        # writes nothing. Options of `quorate`, such as the policy and the login, come from the variables QUORATE_….
-        #
-        #   late-votes list REPOSITORY PREFIX          prints `IMAGE COMMIT TAGS VERSION` for each version to promote
-        #   late-votes tags IMAGE COMMIT               prints the TAGS of one such version, or nothing if it needs no promotion now
-        #   late-votes repeat IMAGE COMMIT TAGS        for a repeated job: prints TAGS, even if the version is released by now
-        #   late-votes copy-tags IMAGE COMMIT TAGS TO  prints those TAGS that the rule of the repository TO has too
-        #   late-votes is-pending IMAGE COMMIT         succeeds if this version only lacks the votes of other builders
-        #   late-votes explain-pending IMAGE COMMIT    the same, for a job that then fails
-        #
-        # LATE_VOTES_REMOTE is the name or address of the git repository, and LATE_VOTES_LOGIN its USER:PASSWORD. With them, a
-        # version is skipped unless its git tag points to its commit. `quorate` also fetches the policy with that login.
-        set -euo pipefail
-
-        readonly ROWS='[.repositories[]?.releases[]] | reverse'
-        readonly MESSAGES='.[].job | select(.detail != null)
-            | (if .action == "fail" then "error" else "warning" end) as $level
-            | "\(if $ENV.GITHUB_ACTIONS then "::\($level) title=quorate::" else "" end)\($level): \(.detail | gsub("[[:cntrl:]]"; " "))",
-                (.remedies[] | "hint: \(.detail):\n  \(.command)")'
-
-        # fail EXIT_CODE PROBLEM HINT
-        fail() {
-            printf 'error: %s\nhint: %s\n' "$2" "$3" >&2
-            exit "$1"
-        }
-
-        is_pending() {
-            { quorate promote --dry-run --output=json "--expect-commit=$2" -- "$1" 2>/dev/null || :; } |
-                jq --exit-status --null-input 'input.pending' >/dev/null
-        }
-
-        # Gives git the login for the remote, also for the policy that `quorate` fetches. The login is in no argument and in no file.
-        log_in_to_remote() {
-            local name count="${GIT_CONFIG_COUNT:-0}" helper
-            name="credential.$(git ls-remote --get-url -- "$LATE_VOTES_REMOTE").helper"
-            # The empty value turns off the helpers of the machine, which would store the login.
-            for helper in '' '!f() { printf "username=%s\npassword=%s\n" "${LATE_VOTES_LOGIN%%:*}" "${LATE_VOTES_LOGIN#*:}"; }; f'; do
-                export "GIT_CONFIG_KEY_$count=$name" "GIT_CONFIG_VALUE_$count=$helper" "GIT_CONFIG_COUNT=$((++count))"
-            done
-        }
-
-        list_git_tags() { GIT_TERMINAL_PROMPT=0 git ls-remote --tags -- "$LATE_VOTES_REMOTE"; }
-
-        # Sets `git_tags`, the exit code `status`, and `rows`, oldest first: read_plan REPOSITORY PREFIX
-        read_plan() {
-            local report
-            git_tags=''
-            if [ -n "${LATE_VOTES_REMOTE-}" ] && ! git_tags="$(list_git_tags)"; then
-                fail 3 'cannot list the git tags, so no version is released' 'check that the job can read the git repository'
-            fi
-
-            status=0
-            report="$(quorate status --output=json "--scheduled-job=$2" ${LATE_VOTES_REMOTE:+--forge-tags=/dev/stdin} -- "$1" \
-                <<<"$git_tags")" || status=$?
-            rows="$(jq "$ROWS" <<<"${report:-null}")"
-        }
-
-        # Sets `rows` to those of one release: read_plan_of_release IMAGE COMMIT
-        read_plan_of_release() {
-            local digest="${1##*@}"
-            if [[ $1 != *@* ]]; then digest="$(quorate resolve -- "$1")"; fi
-            [[ $1 =~ ^([^/]*/[^:@]*|[^:@]*) ]]
-            read_plan "${BASH_REMATCH[1]}" any
-            rows="$(jq --arg digest "$digest" --arg commit "$2" 'map(select(.digest == $digest and .commit == $commit))' <<<"$rows")"
-        }
-
-        # The plan of the job leaves out most released images, and one commit can have rows of several versions. So this replaces
-        # its warnings about git tags with those for the versions in TAGS: check_git_tags IMAGE COMMIT TAGS
-        check_git_tags() {
-            local report code=0 hash name tagged=''
-            report="$(quorate promote --quiet --dry-run --output=json "--expect-commit=$2" "--tag=$3" -- "$1")" || code=$?
-            # Only an approved release has versions. A refusal fails the job, unless the plan skips the release anyway.
-            if ! jq --exit-status '.versions[0]' <<<"${report:-null}" >/dev/null; then
-                if ! has_action skip; then status="$code"; fi
-                return
-            fi
-
-            while read -r hash name; do
-                if [ "$hash" = "$2" ]; then tagged+=" ${name%^*}"; fi
-            done <<<"$git_tags"
-            rows="$(jq --slurp --arg commit "$2" --arg tagged "$tagged" '(.[0] | map(select(.job.cause != "git-tag-missing")))
-                + [.[1].versions[] | select(.refs - ($tagged | split(" ")) == .refs)
-                    | "\(.version) is skipped: its git tag was deleted, or no longer points to \($commit[:7])"
-                    | {job: {action: "skip", detail: ., remedies: []}}]' <<<"$rows$report")"
-        }
-
-        # The rule of a copy can lack tags such as `staging`. Its own plan has the others: print_tags_of_copy IMAGE COMMIT TAGS TO
-        print_tags_of_copy() {
-            local plan=(quorate promote --quiet --dry-run --output=json "--expect-commit=$2" "--to=$4") report
-            unset QUORATE_PROMOTE_TAG
-            # A plan without `--tag` lacks the tags of a rule with `*`.
-            if "${plan[@]}" "--tag=$3" -- "$1" >/dev/null 2>&1; then
-                echo "$3"
-                return
-            fi
-
-            # Without a plan, the copy gets all tags, and reports its failure itself.
-            report="$("${plan[@]}" -- "$1")" || :
-            jq --raw-output --arg tags "$3" '($tags | split(",")) as $own
-                | if .verdict == "met" then $own - ($own - [.tags[].tag]) else $own end | join(",")' <<<"${report:-null}"
-        }
-
-        has_action() { jq --exit-status --arg action "$1" 'any(.[]; .job.action == $action)' <<<"$rows" >/dev/null; }
-
-        print_rows() { jq --raw-output "$@" <<<"$rows"; }
-
-        # A failure does not hide the other versions: the script prints them, and fails afterwards.
-        finish() {
-            print_rows "$MESSAGES" >&2
-            if has_action fail; then exit 1; fi
-            exit "$status"
-        }
-
-        command -v jq >/dev/null || fail 2 'late versions need jq' 'install jq on the runner, or in the job image'
-
-        # A workflow cannot leave out a variable, and `quorate` refuses an empty one.
-        for name in QUORATE_{ADOPT,CREDS_ENV,PROMOTE_REF,PROMOTE_TAG,RELEASE_LOG_KEY,TRUSTED_ROOT,VOTES_FROM}; do
-            if [ -z "${!name-}" ]; then unset "$name"; fi
-        done
-        export QUORATE_CI=none
-        if [[ ${LATE_VOTES_REMOTE-} && ${LATE_VOTES_LOGIN-} ]]; then log_in_to_remote; fi
-
-        case "${1-} $#" in
-        'list 3')
-            read_plan "$2" "$3"
-            print_rows --arg repository "$2" \
-                '.[] | select(.job.action == "promote") | "\($repository)@\(.digest) \(.commit) \(.job.tags | join(",")) \(.version)"'
-            finish
-            ;;
-        'tags 3')
-            read_plan_of_release "$2" "$3"
-            # A tag that is behind is a finding of `list`, and no work for this job.
-            rows="$(print_rows 'map(select(.job.cause != "tags-behind"))')"
-            if has_action promote; then print_rows '.[].job | select(.action == "promote") | .tags | join(",")'; else finish; fi
-            ;;
-        'repeat 4')
-            read_plan_of_release "$2" "$3"
-            if [ "$status" = 0 ] && [ -n "${LATE_VOTES_REMOTE-}" ]; then check_git_tags "$2" "$3" "$4"; fi
-            if [ "$status" = 0 ] && ! has_action skip; then echo "$4"; else finish; fi
-            ;;
-        'copy-tags 5') print_tags_of_copy "${@:2}" ;;
-        'is-pending 3')
-            is_pending "$2" "$3"
-            echo "${GITHUB_ACTIONS:+::notice title=quorate::}pending: votes are missing. The scheduled job releases this version when they arrive"
-            ;;
-        'explain-pending 3')
-            is_pending "$2" "$3"
-            echo 'not released: votes are missing. When they have arrived, the next scheduled run releases this version.' \
-                'Without a schedule, run this job again'
-            ;;
-        *) fail 2 'unknown command' 'late-votes list REPOSITORY PREFIX, repeat IMAGE COMMIT TAGS, copy-tags IMAGE COMMIT TAGS TO, or tags|is-pending|explain-pending IMAGE COMMIT' ;;
-        esac
-      expand: false
   script:
     - *install
     - *registry
@@ -1114,96 +958,59 @@ quorate:promote:
     - *check-out
     - |
       mkdir -p quorate-pages
-      failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA"
-      # If the project has overridden `needs`, this job waits for the votes itself.
-      wait="$QUORATE_JOB_WAIT"
-      if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
-      # The commit may have further versions. `late_votes` needs the git tag too.
-      if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
+      failed=0 dry_run='' promoted="$(mktemp)"
+      if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
+      policy=("--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST")
+      promote() {
+        quorate promote "${policy[@]}" ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} \
+          "--expect-commit=$commit" ${wait:+"--wait=$wait"} ${dry_run:+--dry-run} "$@" || failed=$?
+      }
+      # Promotes, creates the page, and sets `image` to the result. It is empty without a release: release IMAGE [OPTION…]
+      release() {
+        local name="${1##*/}" page
+        page="quorate-pages/${name%%[:@]*}.html" image="$1"
+        : >"$promoted"
+        promote "${@:2}" "--digest-file=$promoted" ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} \
+          ${QUORATE_JOB_PAGE:+"--page-url=${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"} -- "$1"
+        if [ -n "$dry_run" ]; then return; fi
+        if [ -s "$promoted" ]; then image="${1%@*}@$(cat "$promoted")"; else image=''; fi
+        if [ -n "$image" ] && [ -n "$QUORATE_JOB_PAGE" ]; then
+          quorate pack "--page=$QUORATE_JOB_PAGE" "--out=$page" "${policy[@]}" -- "$image" || failed=$?
+        fi
+      }
+      copy() { if [ -n "$image" ] && [ -n "$QUORATE_JOB_COPY_TO" ]; then promote "--to=$QUORATE_JOB_COPY_TO" -- "$image"; fi; }
+
       # A manual job promotes an existing release again, which moves tags away from a withdrawn release.
       if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
         commit=any wait=''
-        mkdir -p quorate-indexes
-        quorate resolve -- "$QUORATE_JOB_REPOSITORY:${RELEASE:?set this variable to the image tag of a valid release}" \
-          >quorate-indexes/image
-        source_tag=":${RELEASE%@*}"
-        unset QUORATE_PROMOTE_REF
         if [ "${ROLL_BACK-}" = true ]; then export QUORATE_ALLOW_ROLLBACK=true; fi
+        release "$QUORATE_JOB_REPOSITORY:${RELEASE:?set this variable to the image tag of a valid release}" --expect-all-tags
+        copy
+        exit "$failed"
       fi
-      if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
-      # Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS [late]
-      promote_release() {
-        local name="${1##*/}" page url options tags="$3"
-        page="quorate-pages/${name%%[:@]*}.html"
-        url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
-        options=("--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST"
-          "--expect-commit=$2" ${wait:+"--wait=$wait"} ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run})
-        quorate promote ${tags:+"--tag=$tags"} "${options[@]}" ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} \
-          ${QUORATE_JOB_PAGE:+"--page-url=$url"} -- "$1" || return
-        if [ -n "$QUORATE_JOB_PAGE" ] && [ -z "$dry_run" ]; then
-          quorate pack "--page=$QUORATE_JOB_PAGE" "--out=$page" "--policy=$QUORATE_JOB_POLICY" \
-            "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" -- "$1" || return
-        fi
-        if [ -z "$QUORATE_JOB_COPY_TO" ]; then return 0; fi
-        if [ -n "${4-}" ]; then
-          tags="$(late_votes copy-tags "$1" "$2" "$3" "$QUORATE_JOB_COPY_TO")" || return
-          # Without tags, the copy would move all tags that the policy gives the release.
-          if [ -z "$tags" ]; then return 0; fi
-        fi
-        quorate promote ${tags:+"--tag=$tags"} "${options[@]}" "--to=$QUORATE_JOB_COPY_TO" -- "$1"
-      }
-      # Fails if a tag such as `latest` names another release than the one that a person has entered: check_entered_release IMAGE
-      check_entered_release() {
-        local plan
-        if [ -z "${QUORATE_JOB_MANUAL-}" ]; then return 0; fi
-        plan="$(quorate promote ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
-          "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} --expect-commit=any \
-          --dry-run --quiet --output=json -- "$1")" || return
-        if [[ $plan != *'"action": "skipped"'* ]]; then return 0; fi
-        echo "error: the promotion and any copy have finished, but a tag such as \`latest\` names another release" >&2
-        echo "hint: to move back to $RELEASE, also set the variable ROLL_BACK to \`true\`" >&2
-        return 1
-      }
-      late_votes() {
-        QUORATE_POLICY="$QUORATE_JOB_POLICY" QUORATE_POLICY_DIGEST="$QUORATE_JOB_POLICY_DIGEST" \
-          QUORATE_PROMOTE_TAG="$QUORATE_JOB_TAGS" QUORATE_ADOPT="${QUORATE_JOB_ADOPT:-${QUORATE_ADOPT-}}" \
-          LATE_VOTES_REMOTE="$remote" bash -c "$QUORATE_JOB_LATE_VOTES" late-votes "$@"
-      }
-      # Succeeds if the version of this pipeline only waits for votes, and prints the next step: check_pending COMMAND IMAGE
-      check_pending() { [ -z "${QUORATE_JOB_MANUAL-}" ] && late_votes "$1" "$2" "$commit"; }
-      has_index=''
+
+      # If the project has overridden `needs`, this job waits for the votes itself.
+      commit="$CI_COMMIT_SHA" wait="$QUORATE_JOB_WAIT" has_index=''
+      if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
+      # The commit may have further versions.
+      if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
       for index in quorate-indexes/*; do
         if [ ! -f "$index" ]; then continue; fi
         repository="$QUORATE_JOB_REPOSITORY" has_index=yes
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
-        image="$repository$source_tag@$(cat "$index")"
-        promote_release "$image" "$commit" "$QUORATE_JOB_TAGS" && check_entered_release "$image" && continue
-        status=$?
-        if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] && check_pending is-pending "$image"; then
-          # A later job that only takes the artifacts of this job gets no digest.
-          : >"$index"
-          if [ -f quorate-index ]; then : >quorate-index; fi
-          continue
-        fi
-        failed=$status
-        check_pending explain-pending "$image" 2>/dev/null || :
+        QUORATE_ALLOW_PENDING="$QUORATE_JOB_ALLOW_PENDING" release "$repository@$(cat "$index")"
+        copy
+        # A later job that only takes the artifacts of this job gets no digest.
+        if [ -z "$image" ]; then : >"$index"; fi
+        if [ -z "$image" ] && [ -f quorate-index ]; then : >quorate-index; fi
       done
-      if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
-        rm -r quorate-indexes
-        exit "$failed"
-      fi
+
       # The source of a child pipeline is always `parent_pipeline`, so its trigger job passes on the real one.
       if [ "${QUORATE_JOB_PARENT_SOURCE:-${CI_PIPELINE_SOURCE-}}" != schedule ]; then exit "$failed"; fi
       # A scheduled pipeline with an index of its own is a nightly build.
       if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] || { [ -z "$has_index" ] && [ -n "$QUORATE_JOB_PACKAGE" ]; }; then
-        releases="$(late_votes list "$QUORATE_JOB_REPOSITORY" "$QUORATE_JOB_PREFIX")" || failed=$?
-        wait=5m
-        unset QUORATE_PROMOTE_REF
-        while read -r image commit tags version && [ -n "$image" ]; do
-          promote_release "$image" "$commit" "$tags" late </dev/null && continue
-          failed=$?
-          echo "hint: to complete $version with its page and its copy, run the pipeline of its git tag again" >&2
-        done <<<"$releases"
+        commit=any wait=5m
+        release "$QUORATE_JOB_REPOSITORY" --ready --ref=any "--commit-prefix=$QUORATE_JOB_PREFIX" ${QUORATE_JOB_COPY_TO:+"--to=$QUORATE_JOB_COPY_TO"}
       fi
       exit "$failed"
   artifacts:

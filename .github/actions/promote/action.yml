@@ -5,8 +5,22 @@ description: >-
 
 inputs:
   image:
-    description: The candidate, preferably by digest (`host/repository@sha256:…`)
+    description: The candidate, preferably by digest (`host/repository@sha256:…`). With `ready`, its repository
     required: true
+  ready:
+    description: >-
+      If `true`, the action promotes each version that has its votes and lacks its tags, and moves tags back from withdrawn
+      releases. `expect-commit` then has no effect
+    default: "false"
+  only:
+    description: With `ready`, the output `due` of a dry run. The action writes no other tag
+    default: ""
+  commit-prefix:
+    description: With `ready`, the text before the commit in the tags of candidates
+    default: git-
+  allow-pending:
+    description: If `true`, the action succeeds if a version only lacks the votes of other builders
+    default: "false"
   tags:
     description: >-
       The tags to move to the release, separated by commas. If empty, all tags that the policy gives the release
@@ -103,6 +117,15 @@ outputs:
   tags:
     description: The tags that name the release now, one per line. Tags that stay on a newer release are not listed
     value: ${{ steps.promote.outputs.tags }}
+  pending:
+    description: "`true` if the version only lacks the votes of other builders"
+    value: ${{ steps.promote.outputs.pending }}
+  due:
+    description: With `ready` and `dry-run`, each tag to write with its image. It is empty if there is no work
+    value: ${{ steps.promote.outputs.due }}
+  versions:
+    description: With `ready` and `dry-run`, the versions in `due`
+    value: ${{ steps.promote.outputs.versions }}
   json:
     description: The complete result, as JSON
     value: ${{ steps.promote.outputs.json }}
@@ -124,8 +147,12 @@ runs:
         POLICY: ${{ inputs.policy }}
         POLICY_DIGEST: ${{ inputs.policy-digest }}
         QUORUM: ${{ inputs.quorum }}
-        COMMIT: ${{ inputs.expect-commit }}
-        GIT_REF: ${{ inputs.expect-commit == github.sha && github.ref || 'any' }}
+        READY: ${{ inputs.ready == 'true' && 'yes' || '' }}
+        ONLY: ${{ inputs.only }}
+        PREFIX: ${{ inputs.commit-prefix }}
+        ALLOW_PENDING: ${{ inputs.allow-pending == 'true' && 'yes' || '' }}
+        COMMIT: ${{ inputs.ready == 'true' && 'any' || inputs.expect-commit }}
+        GIT_REF: ${{ inputs.ready != 'true' && inputs.expect-commit == github.sha && github.ref || 'any' }}
         WAIT: ${{ inputs.wait }}
         ADOPT: ${{ inputs.adopt }}
         DRY_RUN: ${{ inputs.dry-run != 'false' && inputs.dry-run || '' }}
@@ -145,6 +172,9 @@ runs:
         if [ "$POLICY_DIGEST" = any ]; then POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
         if [ "$QUORUM" = any ]; then QUORUM="${QUORATE_QUORUM-any}"; fi
         quorate promote \
+          ${READY:+--ready "--commit-prefix=$PREFIX"} \
+          ${ONLY:+"--only=$ONLY"} \
+          ${ALLOW_PENDING:+--allow-pending} \
           ${TAGS:+"--tag=$TAGS"} \
           ${POLICY:+"--policy=$POLICY"} \
           "--policy-digest=$POLICY_DIGEST" \

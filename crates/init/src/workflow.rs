@@ -115,7 +115,6 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
         .with_condition("has_schedule", has_steps && !project.lacks_schedule())
         .with_condition("lacks_schedule", project.lacks_schedule())
         .with_condition("allows_pending", allows_pending)
-        .with_condition("fails_pending", has_steps && !allows_pending)
         .with_condition("has_no_versions", !has_steps)
         .with_plain("latest_tag", &project.latest_tag)
         .with_plain("commit_prefix", &commit_prefix)
@@ -262,13 +261,13 @@ fn format_tag_condition(refs_pattern: &str) -> String {
 /// The workflow for Forgejo and Gitea. Each system has two jobs: one runs the code of the commit, and the other has the
 /// secrets.
 fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
-    let locate_action = |folder: &str, name: &str| match &project.workflow_source {
+    let locate_action = |name: &str| match &project.workflow_source {
         Some(workflow_source) => format!(
-            "{}/{folder}/actions/{name}@{}",
+            "{}/.forgejo/actions/{name}@{}",
             workflow_source.repository().url(),
             workflow_source.commit()
         ),
-        None => format!("./.forgejo/quorate/{name}"),
+        None => format!("./.git/default-branch/.forgejo/quorate/{name}"),
     };
     let suffixes: Vec<&str> = project.systems.iter().map(NixSystem::tag_suffix).collect();
     let image_jobs: Vec<String> = suffixes.iter().map(|suffix| format!("image-{suffix}")).collect();
@@ -281,10 +280,10 @@ fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
     let values = collect_common_values(project)
         .with_plain("is_build", &format_build_condition(project, "github.event.inputs"))
         .with_quoted("annotation", annotation.as_deref())
-        .with_plain("late_votes_action", &locate_action(".github", "late-votes"))
+        .with_condition("has_copies", project.workflow_source.is_none())
         .with_plain("build_programs", build_programs)
-        .with_plain("build_action", &locate_action(".forgejo", "build"))
-        .with_plain("image_action", &locate_action(".forgejo", "image"))
+        .with_plain("build_action", &locate_action("build"))
+        .with_plain("image_action", &locate_action("image"))
         .with_quoted("flake_output", flake_output.as_deref())
         .with_quoted("registry", project.image.host())
         .with_quoted("name", project.image.path())

@@ -124,7 +124,10 @@ impl EarlierSetup {
     pub(super) fn classify_workflow(&self) -> ExistingWorkflows {
         let has_line = |start: &str| self.workflow.lines().any(|line| line.trim_start().starts_with(start));
 
-        if has_line("allow-pending: true") || self.workflow.contains("late-votes is-pending") {
+        if has_line("allow-pending: true")
+            || has_line("QUORATE_ALLOW_PENDING: 'true'")
+            || self.workflow.contains("late-votes is-pending")
+        {
             ExistingWorkflows::AllowsPending
         } else if has_line("schedule:") {
             ExistingWorkflows::Scheduled

@@ -20,7 +20,7 @@ macro_rules! text_of {
 }
 
 /// The files that jobs on GitHub need: the path in a project, and the text.
-const GITHUB_FILES: [(&str, &str); 23] = [
+const GITHUB_FILES: [(&str, &str); 21] = [
     (".github/workflows/quorate-images.yml", text_of!(".github/workflows/images.yml")),
     (".github/workflows/quorate-release.yml", text_of!(".github/workflows/release.yml")),
     (".github/quorate/assemble/action.yml", text_of!(".github/actions/assemble/action.yml")),
@@ -30,8 +30,6 @@ const GITHUB_FILES: [(&str, &str); 23] = [
     (".github/quorate/build/sums.sh", text_of!(".github/actions/build/sums.sh")),
     (".github/quorate/find-images/action.yml", text_of!(".github/actions/find-images/action.yml")),
     (".github/quorate/find-images/find.nix", text_of!(".github/actions/find-images/find.nix")),
-    (".github/quorate/late-votes/action.yml", text_of!(".github/actions/late-votes/action.yml")),
-    (".github/quorate/late-votes/late-votes.sh", text_of!(".github/actions/late-votes/late-votes.sh")),
     (
         ".github/quorate/prepare-image-artifact/action.yml",
         text_of!(".github/actions/prepare-image-artifact/action.yml"),
@@ -51,13 +49,11 @@ const GITHUB_FILES: [(&str, &str); 23] = [
 /// The same for GitLab.
 const GITLAB_FILES: [(&str, &str); 1] = [(".gitlab/quorate.yml", text_of!("templates/quorate/template.yml"))];
 /// The same for Forgejo and Gitea.
-const FORGEJO_FILES: [(&str, &str); 11] = [
+const FORGEJO_FILES: [(&str, &str); 9] = [
     (".forgejo/quorate/build/action.yml", text_of!(".forgejo/actions/build/action.yml")),
     (".forgejo/quorate/build/build.sh", text_of!(".github/actions/build/build.sh")),
     (".forgejo/quorate/build/sums.sh", text_of!(".github/actions/build/sums.sh")),
     (".forgejo/quorate/image/action.yml", text_of!(".forgejo/actions/image/action.yml")),
-    (".forgejo/quorate/late-votes/action.yml", text_of!(".github/actions/late-votes/action.yml")),
-    (".forgejo/quorate/late-votes/late-votes.sh", text_of!(".github/actions/late-votes/late-votes.sh")),
     (".forgejo/quorate/page/action.yml", text_of!(".github/actions/page/action.yml")),
     (".forgejo/quorate/page/attach.sh", text_of!(".github/actions/page/attach.sh")),
     (".forgejo/quorate/setup/git-login.sh", text_of!(".github/actions/setup/git-login.sh")),

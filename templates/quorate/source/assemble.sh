@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 mkdir -p quorate-indexes
 failed=0 seconds='' ref=''
-if [ "$QUORATE_JOB_TAG_WITH_REF" = true ]; then ref="$(printf %.50s "$CI_COMMIT_REF_NAME" | tr -c 'A-Za-z0-9._' -)"; fi
+if [ "$QUORATE_JOB_TAG_WITH_REF" = true ]; then ref='{ref}'; fi
 if [ "$QUORATE_JOB_COMMIT_TIME" != false ]; then seconds="$(git show --no-patch --no-show-signature --format=%ct "$CI_COMMIT_SHA")"; fi
 for images in quorate-images/*; do
   if [ ! -d "$images" ]; then continue; fi

@@ -277,10 +277,6 @@ quorate:promote:
     QUORATE_JOB_COPY_TO: { value: "$[[ inputs.copy-to ]]", expand: false }
     QUORATE_JOB_PREFIX: { value: "$[[ inputs.commit-prefix ]]", expand: false }
     QUORATE_JOB_ALLOW_PENDING: { value: "$[[ inputs.allow-pending ]]", expand: false }
-    QUORATE_JOB_LATE_VOTES:
-      value: |
-        # include .github/actions/late-votes/late-votes.sh
-      expand: false
   script:
     - *install
     - *registry

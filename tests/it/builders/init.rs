@@ -136,8 +136,8 @@ fn forgejo_and_gitea_sign_with_a_key() {
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/build@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/image@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             &format!("registry: '{host}'\n"),
-            "--from-tags \"$CANDIDATE$REF_SUFFIX\" --suffix amd64,arm64\n",
-            "uses: https://github.com/OWNER/quorate/.github/actions/late-votes@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
+            "--from-tags \"$CANDIDATE-{ref}\" --suffix amd64,arm64\n",
+            "      image: ${{ steps.promote.outputs.image }}\n",
         ] {
             let is_build = "github.event_name == 'push' || !github.event.inputs.release && startsWith(github.ref, 'refs/tags/')";
             assert!(jobs.contains(&line.replace("IS_BUILD", is_build)), "{line}{jobs}");
@@ -539,7 +539,7 @@ fn a_project_with_a_dockerfile_needs_no_options() {
             .lines()
             .filter_map(|line| line.trim_start().trim_start_matches("- ").split_once(": "))
             .filter(|(key, _)| ["uses", "local"].contains(key))
-            .map(|(_, file)| file.trim_start_matches("./"))
+            .map(|(_, file)| file.trim_start_matches("./").trim_start_matches(".git/default-branch/"))
             .filter(|file| !file.starts_with("actions/"))
             .collect();
         assert!(!local.is_empty(), "{text}");

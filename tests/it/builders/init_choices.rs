@@ -297,7 +297,7 @@ fn a_release_bot_gets_its_line() {
     let start = "gh workflow run release-images.yml";
     init("github.com", "- uses: googleapis/release-please-action@v4").notes("`tag_name` as TAG").notes(start);
     init("github.com", "- run: npx semantic-release").notes("git tag --points-at HEAD").notes(start);
-    assert!(!init("github.com", "- run: make").stderr.contains(start));
+    init("github.com", "- run: make").notes("if a release bot creates git tags").notes(start);
     init("gitlab.com", "- run: npx semantic-release").notes("/trigger/pipeline");
     assert!(!init("gitlab.com", "- run: make").stderr.contains("semantic-release"));
 }
@@ -315,7 +315,7 @@ fn a_line_that_only_mentions_a_release_bot_is_not_cited() {
     run.notes("if release-please (.github/workflows/b.yml:7) creates git tags with the job's own token")
         .notes("Only then");
     let run = project_with(&files[..2]).run(&["init"]).exits(0);
-    assert!(!run.stderr.contains("gh workflow run"), "{}", run.stderr);
+    assert!(!run.stderr.contains("release-please"), "{}", run.stderr);
 }
 
 #[test]

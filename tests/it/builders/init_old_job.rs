@@ -265,7 +265,7 @@ fn the_steps_are_for_what_the_project_has() {
         &[],
         &[],
     );
-    for unseen in ["workflow run", "adopt", "old job", "  7. "] {
+    for unseen in ["adopt", "old job", "  8. "] {
         assert!(!run.stderr.contains(unseen), "{unseen}: {}", run.stderr);
     }
     for path in run.stdout.lines() {

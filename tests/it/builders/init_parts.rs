@@ -113,7 +113,7 @@ fn the_copies_are_renewed_on_each_forge() {
         let fresh = checkout.read_all();
         for (path, text) in &fresh {
             checkout.write(path, &format!("{text}# old\n"));
-            if path.ends_with("late-votes.sh") {
+            if path.ends_with("attach.sh") {
                 fs::remove_file(checkout.root().join(path)).unwrap();
             }
         }

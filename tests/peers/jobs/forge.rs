@@ -21,7 +21,8 @@ use super::forge_project::{
     assert_contains,
 };
 use super::gitea::{Gitea, WorkflowRun, use_stand_ins};
-use super::manual::replace_printed;
+use super::late_votes::LATE_VOTES_HINT;
+use super::manual::{read_printed_block, replace_printed};
 use super::new_platform::{list_platforms, require_arm64};
 use super::untidy_project::{add_dockerfile, add_earlier_job};
 
@@ -83,6 +84,8 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skop
     project.start_hotfix_branch();
     // The jobs of the hotfix must count the votes of 1.1.0, too.
     project.git(&["checkout", "--quiet", "main", "--", WORKFLOW]);
+    // A backport needs no copies of the actions.
+    project.git(&["rm", "--quiet", "-r", ".forgejo/quorate"]);
     let hotfix = project.push_version("1.0.1");
     project.git(&["checkout", "--quiet", "main"]);
     project.cast_second_vote(&hotfix, "1.0.1", ProjectRepository);
@@ -119,8 +122,12 @@ fn release_after_late_votes([gitea, modules, runner, node, bwrap, buildkit, ..]:
     project.adopt_quorate(&["--platform=amd64"]);
     add_earlier_job(&project.checkout().join(WORKFLOW), "build-amd64", "actions/upload-artifact@v3");
     use_stand_ins(&project.checkout().join(WORKFLOW));
-    project.edit(WORKFLOW, "wait=2h", "wait=1s");
+    project.edit(WORKFLOW, "'2h'", "'1s'");
     project.edit(WORKFLOW, SCHEDULE, NO_SCHEDULE);
+    let deploy =
+        read_printed_block("guides/promote.md", "needs: release").replace("./deploy", "echo deploys");
+    let deploy = replace_printed(&deploy, "ubuntu-24.04", "quorate");
+    project.write(WORKFLOW, &(project.read(WORKFLOW) + deploy.strip_prefix("jobs:\n").unwrap()));
 
     let first = project.release_as_bot("1.0.0");
     project.finish_release(&first, "1.0.0", ProjectRepository);
@@ -137,10 +144,14 @@ fn release_after_late_votes([gitea, modules, runner, node, bwrap, buildkit, ..]:
     let scheduled = project.wait_for_schedule();
     project.finish_release(&scheduled, "1.1.0", ProjectRepository);
     project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.1", "1.1.0")]);
+    assert_contains(
+        &scheduled.wait_for_job("deploy", "success"),
+        &format!("/app@{}", project.resolve("latest")),
+    );
 
     let enter_release = |inputs: Value| gitea.start_workflow(REPOSITORY, "release-images.yml", &inputs);
     let log = enter_release(json!({ "release": "1.0.0" })).wait_for_job("release", "failure");
-    assert_contains(&log, "error: the promotion has finished, but `latest` names another release");
+    assert_contains(&log, "error: the promotion has finished, but another release has `1`, `latest`");
     project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.0", "1.0.0")]);
     enter_release(json!({ "release": "1.0.0", "roll-back": "true" })).wait_for_job("release", "success");
     project.assert_tags([("latest", "1.0.0"), ("1", "1.0.0"), ("1.1", "1.1.0")]);
@@ -161,6 +172,11 @@ fn release_after_late_votes([gitea, modules, runner, node, bwrap, buildkit, ..]:
     project.withdraw(&disputed);
     project.start_late_job().wait_for_job("release", "success");
     project.assert_tags([("latest", "1.0.1"), ("1", "1.0.1"), ("1.0", "1.0.1")]);
+
+    // A merged withdrawal needs no further step.
+    project.withdraw("1.0.1");
+    project.start_late_job().wait_for_job("release", "success");
+    project.assert_tags([("latest", "1.0.0"), ("1", "1.0.0"), ("1.0", "1.0.0")]);
 }
 
 /// Both images of one git tag get the vote of a second builder that runs the printed commands.
@@ -214,7 +230,7 @@ fn follow_later_steps([gitea, modules, runner, node, bwrap, buildkit, ..]: [&Pat
     let mut project = ForgeProject::create(&gitea, buildkit);
     project.write("Dockerfile", "FROM scratch\nCOPY message /\n");
     project.adopt_quorate(&["--platform=amd64"]);
-    project.edit(WORKFLOW, "wait=2h", "wait=1s");
+    project.edit(WORKFLOW, "'2h'", "'1s'");
     project.replace_token_of_init();
     let first = project.push_version("1.0.0");
     project.finish_release(&first, "1.0.0", ProjectRepository);
@@ -277,7 +293,7 @@ impl<'a> ForgeProject<'a> {
         self.edit(WORKFLOW, "needs: [image-amd64]", "needs: [image-amd64, image-arm64]");
         self.edit(WORKFLOW, "--suffix amd64", "--suffix amd64,arm64");
         // The second builder now votes while the job waits.
-        self.edit(WORKFLOW, "wait=1s", "wait=2h");
+        self.edit(WORKFLOW, "'1s'", "'2h'");
     }
 
     /// Creates the branch `hotfix` at 1.0.0. The owner of the second builder adds it to the check of the source.
@@ -305,10 +321,7 @@ impl<'a> ForgeProject<'a> {
 
     /// Pushes a version whose jobs fail for a missing vote. Returns the tag of its candidate.
     fn push_pending_version(&self, version: &str) -> String {
-        assert_contains(
-            &self.push_version(version).wait_for_job("release", "failure"),
-            "not released: votes are missing",
-        );
+        assert_contains(&self.push_version(version).wait_for_job("release", "failure"), LATE_VOTES_HINT);
         assert!(!self.list_tags().contains(&version.to_owned()));
         format!("git-{}", self.git(&["rev-parse", "HEAD"]))
     }
@@ -380,9 +393,10 @@ impl<'a> ForgeProject<'a> {
             "every branch can read the secrets",
             "2. provide a runner",
             "3. the jobs fetch",
-            "4. commit the files",
-            "5. build twice",
-            "6. release:",
+            "4. if a release bot",
+            "5. commit the files",
+            "6. build twice",
+            "7. release:",
         ];
         for text in steps.into_iter().chain(RUNNER_LABELS) {
             assert_contains(&advice, text);
@@ -417,7 +431,7 @@ impl<'a> ForgeProject<'a> {
         self.run(&["key", "generate", "../record.key"]).exits(0);
         self.write("record.key.pub", &self.read("../record.key.pub"));
         self.add_secret("RECORD_KEY", &self.read("../record.key"));
-        self.edit(WORKFLOW, "promote \"$image\"", "promote \"$image\" --record --key env:RECORD_KEY");
+        self.edit(WORKFLOW, "promote \"$IMAGE\"", "promote \"$IMAGE\" --record --key env:RECORD_KEY");
         self.edit(WORKFLOW, "      LOGIN:", "      RECORD_KEY: ${{ secrets.RECORD_KEY }}\n      LOGIN:");
         self.push_changes("Require two builders");
     }

@@ -17,7 +17,7 @@ use super::gitlab::GitLab;
 use super::manual::{BRANCHES_PAGE, read_printed_block};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-const SCRIPT: &str = ".github/actions/late-votes/late-votes.sh";
+pub(super) const LATE_VOTES_HINT: &str = "releases this version. Without a schedule, run this job again";
 /// The builds of the image and of its variant.
 const BUILDS: [&str; 2] = ["cp builds/app \"$RESULT\"", "cp builds/app-cuda \"$RESULT\""];
 
@@ -27,7 +27,6 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("late_votes::on_gitlab", [Peer::Node, Peer::ForgeModules], release_on_gitlab),
         peers
             .trial("late_votes::the_steps_for_release_bots_start_the_workflow", [], |[]| run_steps_of_bots()),
-        peers.trial("late_votes::the_script_follows_the_git_tags", [Peer::Bash], |[bash]| run_script(bash)),
     ]
 }
 
@@ -178,10 +177,7 @@ impl<'a> Project<'a> {
         let start_pending = |image, version: &str| {
             let JobRun { has_passed, log } = run(image, Trigger::Bot(&format!("v{version}")));
             assert_eq!(has_passed, image == Image::Cuda, "{log}");
-            assert_contains(
-                &log,
-                if has_passed { "pending: votes are missing" } else { "not released: votes are missing" },
-            );
+            assert_contains(&log, if has_passed { "pending: votes are missing" } else { LATE_VOTES_HINT });
             assert!(
                 !log.contains("deploys sha256:") && !log.contains(&format!("deploys {}", env.host())),
                 "{log}"
@@ -258,7 +254,7 @@ impl<'a> Project<'a> {
 
         let plain = run(Image::Main, Trigger::Manual { release: "1.0.0", roll_back: false });
         assert!(!plain.has_passed, "{}", plain.log);
-        assert_contains(&plain.log, "promotion and any copy have finished, but");
+        assert_contains(&plain.log, "the promotion has finished, but");
         assert_latest("1.1.0");
 
         run(Image::Main, Trigger::Manual { release: "1.0.0", roll_back: true }).assert_passed();
@@ -298,8 +294,6 @@ fn release_on_github(act: &Path) {
     project.write(WORKFLOWS[0], &(project.read(WORKFLOWS[0]) + copy_login));
     assert_only_one_job_moves_tags(&project.read(".github/workflows/quorate-release.yml"));
 
-    print_output_of_each_version(&project);
-
     let run_jobs = |image: Image, trigger: Trigger<'_>| {
         let Project { checkout, .. } = &project;
         let (event, git_ref) = match trigger {
@@ -330,18 +324,6 @@ fn release_on_github(act: &Path) {
     deploy_only_newest_release(&project, run_jobs);
 }
 
-/// act keeps the output of the first job of a matrix, so each job prints its value.
-fn print_output_of_each_version(project: &Project<'_>) {
-    const WORKFLOW: &str = ".github/workflows/quorate-release.yml";
-    const NEXT_STEP: &str = "      - id: page\n";
-
-    let workflow = project.read(WORKFLOW);
-    let (_, job) = workflow.split_once("\n  promote:\n").unwrap();
-    let output = job.lines().find_map(|line| line.strip_prefix("      digest: ")).unwrap();
-    let step = format!("      - run: echo \"output of ${{{{ matrix.version }}}} is <{output}>\"\n");
-    project.edit(WORKFLOW, NEXT_STEP, &(step + NEXT_STEP));
-}
-
 /// The variant has the printed job `deploy`.
 fn deploy_only_newest_release(project: &Project<'_>, run: impl Fn(Image, Trigger<'_>) -> JobRun) {
     let env = &project.checkout.env;
@@ -357,16 +339,10 @@ fn deploy_only_newest_release(project: &Project<'_>, run: impl Fn(Image, Trigger
     let log = release_late(&["2.0.0", "1.1.1"]);
     let newest = env.tag_digest("latest-cuda").expect(&log);
     assert!(env.tag_digest("1.1.1-cuda").is_some(), "{log}");
-    for line in [
-        format!("output of 2.0.0 is <{newest}>"),
-        "output of 1.1.1 is <>".to_owned(),
-        format!("deploys {}@{newest}", env.repository()),
-    ] {
-        assert_contains(&log, &line);
-    }
+    assert_contains(&log, &format!("deploys {}@{newest}", env.repository()));
 
     let log = release_late(&["2.1.0-rc.1"]);
-    assert_contains(&log, "output of 2.1.0-rc.1 is <sha256:");
+    assert!(env.tag_digest("2.1.0-rc.1-cuda").is_some(), "{log}");
     assert!(!log.contains(&format!("deploys {}", env.host())), "{log}");
 }
 
@@ -462,76 +438,4 @@ fn run_steps_of_bots() {
         let request = ProgramOutput::from_command(&mut step).exits(0).stdout;
         assert_eq!(request, "workflow run release-images.yml --repo acme/app --ref v1.4.2\n", "{bot}");
     }
-}
-
-/// The commands of the script, in a checkout whose `origin` has the git tags.
-fn run_script(bash: &Path) {
-    let project = Project::create(bash, "https://github.com/acme/app", Auth::None);
-    let env = &project.checkout.env;
-    project.tag("1.0.0");
-    project.checkout.git(&["tag", "--force", "--annotate", "--message=Release", "v1.0.0"]);
-    let commit = project.checkout.git(&["rev-parse", "HEAD"]);
-    let candidate = env.reference(&format!("git-{commit}"));
-    project.run(&["push", "builds/app", &candidate, "--suffix=arch"]).exits(0);
-    project.run(&["assemble", &candidate, "--from-tags", &candidate, "--suffix=amd64"]).exits(0);
-    let stated =
-        ["--result=builds/app", "--source-uri", project.origin, "--ref=refs/tags/v1.0.0", "--target=app"];
-    project.run(&[&["attest", &candidate, "--key=../github.key"][..], &stated].concat()).exits(0);
-
-    let image = format!("{}@{}", env.repository(), env.tag_digest(&format!("git-{commit}")).unwrap());
-    let late_votes = |remote: &str, words: &[&str]| {
-        let mut command = project.command(bash);
-        command.arg(Path::new(ROOT).join(SCRIPT)).args(words).env("LATE_VOTES_REMOTE", remote);
-        ProgramOutput::from_command(command.env("PATH", project.checkout.search_path()))
-    };
-    let list = ["list", &env.repository(), "git-"];
-    let repeat = ["repeat", &image, &commit, "1.0.0,latest"];
-
-    assert_contains(&late_votes(".", &["explain-pending", &image, &commit]).exits(0).stdout, "not released");
-    assert_eq!(late_votes(".", &list).exits(0).stdout, "");
-    project.attest(Image::Main, "builds/app").exits(0);
-    late_votes(".", &["is-pending", &image, &commit]).exits(1);
-
-    let tags = "1,1.0,1.0.0,latest";
-    assert_eq!(late_votes(".", &list).exits(0).stdout, format!("{image} {commit} {tags} 1.0.0\n"));
-    assert_eq!(late_votes(".", &["tags", &image, &commit]).exits(0).stdout, format!("{tags}\n"));
-    assert_eq!(late_votes("../missing", &list).exits(3).notes("cannot list the git tags").stdout, "");
-
-    // The rule of the copy loses `1`, `1.0` and `latest`, and gets a pattern.
-    let policy = project.read("quorate.toml");
-    let (others, copy_rule) = policy.split_at(policy.rfind("[[image]]").unwrap());
-    let fewer_tags =
-        "tag = [{ name = '{version}', rule = 'immutable' }, { name = 'stable-*', rule = 'forward' }]\n";
-    project.write(
-        "quorate.toml",
-        &[others, copy_rule.split_once("[[image.tag]]").unwrap().0, fewer_tags].concat(),
-    );
-    for (own, of_copy) in [(tags, "1.0.0"), ("1.0,latest", ""), ("1.0.0,stable-eu", "1.0.0,stable-eu")] {
-        let words = ["copy-tags", &image, &commit, own, &project.mirror.repository()];
-        assert_eq!(late_votes(".", &words).exits(0).stdout, format!("{of_copy}\n"));
-    }
-    project.write("quorate.toml", &policy);
-
-    project.checkout.git(&["tag", "--delete", "v1.0.0"]);
-    for words in [&list[..], &repeat] {
-        assert_eq!(late_votes(".", words).exits(0).notes("warning: 1.0.0 is skipped").stdout, "");
-    }
-    assert_contains(&late_votes("", &list).exits(0).stdout, tags);
-
-    // Only a repeated job goes on to the page and the copy of a released version.
-    project.checkout.git(&["tag", "v1.0.0"]);
-    project.run(&["promote", &candidate]).exits(0);
-    assert_eq!(late_votes(".", &["tags", &image, &commit]).exits(0).stdout, "");
-    assert_eq!(late_votes(".", &repeat).exits(0).stdout, "1.0.0,latest\n");
-
-    // The commit has another version, whose git tag is deleted.
-    project.vote_for_deleted_git_tag("10.0.0", &["github", "garnix"]);
-    assert_eq!(late_votes(".", &repeat).exits(0).stdout, "1.0.0,latest\n");
-    let both = ["repeat", &image, &commit, "1.0.0,10.0.0"];
-    assert_eq!(late_votes(".", &both).exits(0).notes("warning: 10.0.0 is skipped").stdout, "");
-
-    project.checkout.git(&["tag", "--delete", "v1.0.0"]);
-    project.checkout.git(&["tag", "v1.0"]);
-    assert_eq!(late_votes(".", &repeat).exits(0).notes("warning: 1.0.0 is skipped").stdout, "");
-    assert_eq!(late_votes("", &repeat).exits(0).stdout, "1.0.0,latest\n");
 }

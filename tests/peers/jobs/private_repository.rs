@@ -173,6 +173,8 @@ fn run_jobs_of_init([gitea, modules, runner, node, bwrap, buildkit]: [&Path; 6])
     assert_contains(&run.wait_for_job("release", "success"), "of `origin/main`, commit");
     look_for_late_votes();
 
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/workflows/late-votes");
+    copy_folder(&released, &project.checkout().join(".forgejo/quorate/late-votes"));
     project.write(forge_project::WORKFLOW, &read_released_workflow("gitea", gitea.host()));
     use_stand_ins(&project.checkout().join(forge_project::WORKFLOW));
     let run = project.push_version("1.0.1");

@@ -151,11 +151,10 @@ fn check_actions() {
     let mut checked = 0;
     for file in files.concat().iter().filter(|file| file.ends_with("action.yml")) {
         let text = fs::read_to_string(file).unwrap();
-        let commands = ["  quorate ", "/late-votes.sh"].into_iter().filter_map(|command| text.find(command));
-        if let Some(first_command) = commands.min() {
+        if let Some(first_command) = text.find("  quorate ") {
             assert!(text[..first_command].contains("/setup/version.sh\"\n"), "{}", file.display());
             checked += 1;
         }
     }
-    assert_eq!(checked, 8);
+    assert_eq!(checked, 7);
 }

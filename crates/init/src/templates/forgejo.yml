@@ -1,7 +1,7 @@
 # A push to __release_refs__ is built, signed, and released if quorate.toml of the default branch approves it.
 #
 # The runners of the jobs `build` need bash, git, node, GNU tar and __build_programs__.
-# The runner `quorate` needs bash, find, git, jq, node, GNU tar and quorate. It should be another machine: a build can leave a
+# The runner `quorate` needs bash, find, git, node, GNU tar and quorate. It should be another machine: a build can leave a
 # program that reads the key. Give it `capacity: 4`, so that a release that waits for votes holds up no hotfix and no withdrawal.
 name: release images
 on:
@@ -40,6 +40,13 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
+      # The actions come from the default branch, so that a backport needs no copy. In `.git`, they are no part of the source. #if has_copies
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0 #if has_copies
+        with: #if has_copies
+          ref: ${{ github.event.repository.default_branch }} #if has_copies
+          path: .git/default-branch #if has_copies
+          sparse-checkout: .forgejo/quorate #if has_copies
+          persist-credentials: false #if has_copies
       - id: build
         uses: __build_action__
         with:
@@ -64,8 +71,12 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      # Two refs of one commit can have different images.
-      - run: echo "REF_SUFFIX=-$(printf %.50s "${GITHUB_REF#refs/*/}" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_ENV"
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0 #if has_copies
+        with: #if has_copies
+          ref: ${{ github.event.repository.default_branch }} #if has_copies
+          path: .git/default-branch #if has_copies
+          sparse-checkout: .forgejo/quorate #if has_copies
+          persist-credentials: false #if has_copies
       - uses: __image_action__
         with:
           registry: __registry__
@@ -74,7 +85,8 @@ jobs:
           system: __system__
           keep: build-__suffix__
           built: ${{ needs.build-__suffix__.outputs.built }}
-          image-tag: __commit_prefix__${{ github.sha }}${{ env.REF_SUFFIX }}
+          # Two refs of one commit can have different images.
+          image-tag: __commit_prefix__${{ github.sha }}-{ref}
           suffix: arch
           registry-username: ${{ __registry_user__ }}
           registry-password: ${{ secrets.REGISTRY_TOKEN }}
@@ -86,16 +98,18 @@ jobs:
     needs: [__image_jobs__]
     if: success() || !(__is_build__)
     runs-on: quorate
+    outputs:
+      image: ${{ steps.promote.outputs.image }}
+      tags: ${{ steps.promote.outputs.tags }}
     env:
       TASK: ${{ github.event.inputs.release && 'withdrawal' || (__is_build__) && 'build' || 'late-votes' }}
       CANDIDATE: __repository__:${{ github.event.inputs.release || format('__commit_prefix__{0}', github.sha) }}
-      COMMIT: ${{ github.event.inputs.release && 'any' || github.sha }}
-      QUORATE_PROMOTE_REF: ${{ github.event.inputs.release && 'any' || github.ref || 'any' }}
-      QUORATE_ALLOW_ROLLBACK: ${{ github.event.inputs.release && format('{0}', github.event.inputs.roll-back) == 'true' && 'true' || 'false' }}
       # Each command fetches the policy from the default branch, and follows it during a wait.
       QUORATE_FETCH_POLICY: 'true'
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{ __registry_user__ }}:${{ secrets.REGISTRY_TOKEN }}
+      QUORATE_COMMIT_PREFIX: __variant_prefix__
+      QUORATE_ALLOW_PENDING: 'true' #if allows_pending
       QUORATE_ADOPT: __adopt__
       QUORATE_ANNOTATION: __annotation__
     steps:
@@ -108,36 +122,20 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.event.repository.default_branch }}
-      - uses: __late_votes_action__ #if has_late_votes
-      - if: env.TASK == 'build'
-        run: echo "REF_SUFFIX=-$(printf %.50s "${GITHUB_REF#refs/*/}" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_ENV"
-      - if: env.TASK == 'build'
-        run: quorate assemble "$CANDIDATE$REF_SUFFIX" --tag "__commit_prefix__$COMMIT" --from-tags "$CANDIDATE$REF_SUFFIX" --suffix __suffixes__
+      - id: index
+        if: env.TASK == 'build'
+        run: quorate assemble "$CANDIDATE-{ref}" --tag "__commit_prefix__$GITHUB_SHA" --from-tags "$CANDIDATE-{ref}" --suffix __suffixes__
       - if: env.TASK == 'withdrawal'
         run: quorate verify "$CANDIDATE"
-      # All tasks share this `quorate promote`, so an option that you add applies to late versions too.
-      - shell: bash
-        env: #if has_late_votes
-          # A late version is only released if its git tag still points to its commit. #if has_late_votes
-          LATE_VOTES_REMOTE: origin #if has_late_votes
-        run: |
-          candidate="$CANDIDATE${REF_SUFFIX-}" failed=0
-          releases="$candidate $COMMIT"
-          if [ "$TASK" = late-votes ]; then releases="$(late-votes list __repository__ __commit_prefix__)" || failed=$?; fi #if has_late_votes
+      # All tasks share this step, so an option that you add applies to late versions too.
+      - id: promote
+        run: quorate promote "$IMAGE"
+        env:
+          IMAGE: ${{ env.TASK == 'late-votes' && '__repository__' || steps.index.outputs.image || env.CANDIDATE }}
+          QUORATE_READY: ${{ env.TASK == 'late-votes' }}
           # Only a build waits for votes. The wait of the other tasks outlasts an outage.
-          if [ "$TASK" = build ]; then wait=2h; else wait=5m; fi
-          while read -r image commit tags _ && [ -n "$image" ]; do
-            quorate promote "$image" --expect-commit "$commit" ${tags:+"--tag=$tags"} --wait "$wait" || failed=$?
-          done <<<"$releases"
-          if [ "$TASK" != build ] || [ "$failed" = 0 ]; then exit "$failed"; fi #if has_late_votes
-          if late-votes is-pending "$candidate" "$COMMIT"; then echo PENDING=true >>"$GITHUB_ENV"; exit 0; fi #if allows_pending
-          late-votes explain-pending "$candidate" "$COMMIT" || : #if fails_pending
-          exit "$failed"
-      # Otherwise, a later job would deploy another release than the one that a person has entered.
-      - if: env.TASK == 'withdrawal'
-        run: |
-          entered="$(quorate resolve "$CANDIDATE")"
-          if [ "$(quorate resolve __repository__:__latest_tag__)" != "$entered" ]; then
-            echo 'error: the promotion has finished, but `__latest_tag__` names another release. To move it back, start the workflow again with `roll-back`' >&2
-            exit 1
-          fi
+          QUORATE_WAIT: ${{ env.TASK == 'build' && '2h' || '5m' }}
+          QUORATE_EXPECT_COMMIT: ${{ env.TASK == 'build' && github.sha || 'any' }}
+          QUORATE_PROMOTE_REF: ${{ env.TASK == 'build' && github.ref || 'any' }}
+          QUORATE_EXPECT_ALL_TAGS: ${{ env.TASK == 'withdrawal' }}
+          QUORATE_ALLOW_ROLLBACK: ${{ env.TASK == 'withdrawal' && format('{0}', github.event.inputs.roll-back) == 'true' }}

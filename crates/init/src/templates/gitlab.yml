@@ -25,9 +25,9 @@ quorate:assemble:
   rules:
     - { if: __is_schedule__, when: never } #if has_late_votes
     - if: __is_release__
-# Of these jobs, a scheduled pipeline only runs `quorate:promote`. Its script `late-votes` finds each version whose last vote #if has_late_votes
+# Of these jobs, a scheduled pipeline only runs `quorate:promote`. It releases each version whose last vote #if has_late_votes
 # came after its own pipeline. Add a schedule when you set `quorum = 2`, and give your other jobs the first of these rules. #if has_late_votes
-# The builds of a branch have no version, so `late-votes` needs no scheduled pipeline. #if has_no_versions
+# The builds of a branch have no version, so they need no scheduled pipeline. #if has_no_versions
 quorate:wait: #if has_late_votes
   rules: #if has_late_votes
     - { if: __is_schedule__, when: never } #if has_late_votes

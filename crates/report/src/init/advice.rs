@@ -277,7 +277,7 @@ impl InitAdvice<'_> {
             }
             Forge::Forgejo | Forge::Gitea => format!(
                 "provide a runner for each of these labels, or the jobs never start: {labels} (with {programs}), and \
-                 `{SIGNING_RUNNER_LABEL}` (with quorate, jq and `capacity: 4`). All need bash, git, node and GNU tar"
+                 `{SIGNING_RUNNER_LABEL}` (with quorate and `capacity: 4`). All need bash, git, node and GNU tar"
             ),
         }))
     }

@@ -2,6 +2,8 @@ name: checkout
 description: Stand-in for actions/checkout. Fetches one commit from the forge with the token of the job, without LFS files.
 inputs:
   ref: { description: The git ref instead of the ref of the run, default: "" }
+  path: { description: The folder of the checkout, default: . }
+  sparse-checkout: { description: The only folder to check out, default: "" }
   persist-credentials: { description: Whether later steps can use the token, default: "true" }
 runs:
   using: composite
@@ -9,11 +11,15 @@ runs:
     - shell: bash
       env:
         REF: ${{ inputs.ref }}
+        FOLDER: ${{ inputs.path }}
+        SPARSE: ${{ inputs.sparse-checkout }}
         TOKEN: ${{ github.token }}
         KEEPS_LOGIN: ${{ inputs.persist-credentials }}
         GIT_LFS_SKIP_SMUDGE: "1"
       run: |
+        mkdir -p "$FOLDER" && cd "$FOLDER"
         git init --quiet .
+        if [ -n "$SPARSE" ]; then git sparse-checkout set "$SPARSE"; fi
         git config remote.origin.url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
         login="Authorization: Basic $(printf 'x-access-token:%s' "$TOKEN" | base64 --wrap=0)"
         git config "http.$GITHUB_SERVER_URL/.extraheader" "$login"

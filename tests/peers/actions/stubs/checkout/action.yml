@@ -3,6 +3,7 @@ description: Fetches a ref from the repository $ORIGIN. act itself copies the ch
 inputs:
   ref: { description: What to fetch, required: true }
   path: { description: The folder of the checkout, default: . }
+  sparse-checkout: { description: Not used, default: "" }
   persist-credentials: { description: Not used, default: "false" }
 runs:
   using: composite
