@@ -38,6 +38,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::tag_writer::is_attachment_tag;
 use quorate_clients::registry::{are_pulls_reserved, is_registry_limit_error};
 use quorate_report::printed_command::UserOptions;
 use quorate_report::status::{ReleaseState, RepositoryStatus};
@@ -109,7 +110,8 @@ impl<'a> StatusRun<'a> {
         let rules = self.context.policy.rules_for_repository(repository);
         let (listed, ()) =
             join(self.context.registry.list_tags(repository), self.list_vote_repositories(repository)).await;
-        let past = PastReleases::find(&rules, &listed.ok()??, &git_tags.list_versions(&rules));
+        let listed = listed.ok()??.iter().filter(|tag| !is_attachment_tag(tag)).cloned().collect();
+        let past = PastReleases::find(&rules, &listed, &git_tags.list_versions(&rules));
 
         let tags = self.read_tags(repository, &past.tags).await.ok()??;
         let images =

@@ -21,6 +21,7 @@ pub struct PastReleases {
 }
 
 impl PastReleases {
+    /// `listed` has no tags of votes or other attachments.
     pub fn find(rules: &[&ImageRule], listed: &BTreeSet<Tag>, in_git: &TaggedVersions) -> Self {
         let parse = |tag| Some((VersionTagName::parse(rules, tag).filter(|name| name.is_governed)?, tag));
         let mut versions: Vec<_> = listed.iter().filter_map(parse).collect();
@@ -31,18 +32,22 @@ impl PastReleases {
             highest.extend(name.moving_tags.iter().map(|moving| (moving, (&name.version, *tag))));
         }
         let leading: BTreeSet<_> = highest.values().map(|(version, _)| *version).collect();
+
+        // Without its version tag, the candidate of a release looks open. If some names are unclear, it may be among them.
+        let candidates = list_candidates_with_versions(rules, listed, in_git);
+        let named: BTreeSet<_> = candidates.values().flatten().collect();
+        let are_names_clear = candidates.values().all(|versions| !versions.is_empty());
         let past: BTreeSet<_> = (versions.iter().map(|(name, _)| &name.version))
             .filter(|version| !leading.contains(version) && has_all_version_tags(rules, listed, version))
+            .filter(|version| are_names_clear || named.contains(version))
             .collect();
 
-        let is_past_candidate = |tag: &&Tag| {
-            let named = list_versions_in_candidate_tag(tag);
-            let of_commit = list_commit_words(tag.as_str()).flat_map(|word| in_git.list_due_versions(word));
-            let mut all = of_commit.chain(&named).peekable();
-            find_tag_role(tag, rules).kind_in_checks().is_none()
-                && all.peek().is_some()
-                && all.all(|version| past.contains(version))
-        };
+        let of_candidates = candidates
+            .iter()
+            .filter(|(_, versions)| {
+                !versions.is_empty() && versions.iter().all(|version| past.contains(version))
+            })
+            .map(|(tag, _)| *tag);
         let of_versions =
             versions.iter().filter(|(name, _)| past.contains(&name.version)).map(|(_, tag)| *tag);
 
@@ -50,7 +55,7 @@ impl PastReleases {
         let newest = leading.last().copied();
         highest.retain(|moving, (version, _)| listed.contains(*moving) || Some(*version) == newest);
         Self {
-            tags: listed.iter().filter(is_past_candidate).chain(of_versions).cloned().collect(),
+            tags: of_candidates.chain(of_versions).cloned().collect(),
             leaders: highest.into_iter().map(|(moving, (_, tag))| (moving.clone(), tag.clone())).collect(),
         }
     }
@@ -61,6 +66,20 @@ impl PastReleases {
             .iter()
             .all(|(moving, leader)| images.contains_key(moving) && images.get(moving) == images.get(leader))
     }
+}
+
+/// The versions that each candidate tag names, itself or through its commit.
+fn list_candidates_with_versions<'t>(
+    rules: &[&ImageRule],
+    listed: &'t BTreeSet<Tag>,
+    in_git: &TaggedVersions,
+) -> BTreeMap<&'t Tag, Vec<ReleaseVersion>> {
+    let is_candidate = |tag: &&Tag| find_tag_role(tag, rules).kind_in_checks().is_none();
+    let add_versions = |tag: &'t Tag| {
+        let of_commit = list_commit_words(tag.as_str()).flat_map(|word| in_git.list_due_versions(word));
+        (tag, of_commit.cloned().chain(list_versions_in_candidate_tag(tag)).collect())
+    };
+    listed.iter().filter(is_candidate).map(add_versions).collect()
 }
 
 /// Each variant of an image has its own version tag, and its own votes.
