@@ -82,9 +82,11 @@ note: settings of the policy:
 Next steps:
   1. check the builders `github`, `basement`, which must all vote: each key counts as an independent operator; give builders of one organisation the same `operator`
   2. your jobs also push `stable`. If such a tag follows your releases, give it a tag rule, or `promote` never moves it
-  3. on your forge, protect the default branch, and the git refs that this command lists:
+  3. if a release bot creates git tags with the job's own token or with `[skip ci]`, they start no release. Only then, give its job `actions: write`, `GH_TOKEN: ${{ github.token }}`, and this last step, with the git tag as TAG:
+       gh workflow run old.yml --repo "$GITHUB_REPOSITORY" --ref "$TAG"
+  4. on your forge, protect the default branch, and the git refs that this command lists:
        quorate policy check
-  4. commit quorate.toml to the default branch
+  5. commit quorate.toml to the default branch
 --- exit code 0
 
 "#]]);

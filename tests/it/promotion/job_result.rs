@@ -2,8 +2,7 @@
 
 use std::fs;
 
-use super::ready::{add_candidate, add_late_version, add_release};
-use super::tagged_project::TaggedProject;
+use super::tagged_project::{TaggedProject, add_candidate, add_late_version, add_release};
 
 const DIGEST_FILE: &str = "--digest-file ../promoted";
 

@@ -3,33 +3,7 @@
 use quorate_bed::Fault;
 use quorate_support::{ProgramOutput, Release, TestEnv};
 
-use super::tagged_project::TaggedProject;
-
-/// A version with the votes of these builders. Its candidate is named after its git tag, or with `by_commit` after its commit.
-pub(super) fn add_candidate(
-    project: &TaggedProject,
-    version: &str,
-    builders: &[&str],
-    by_commit: bool,
-) -> Release {
-    let build = project.build(&format!("v{version}"), "build");
-    let candidate = format!("git-{}", if by_commit { &build.commit } else { &build.git_tag });
-    project.env.quorate(&["assemble", &project.env.reference(&candidate), "--digests", "digests"]).exits(0);
-    for builder in builders {
-        project.vote(&build, builder, &candidate);
-    }
-    project.to_release(&build, &candidate)
-}
-
-pub(super) fn add_late_version(project: &TaggedProject, version: &str) -> Release {
-    add_candidate(project, version, &["github", "garnix"], false)
-}
-
-pub(super) fn add_release(project: &TaggedProject, version: &str) -> Release {
-    let release = add_late_version(project, version);
-    project.env.promote(&release, &[]).exits(0);
-    release
-}
+use super::tagged_project::{TaggedProject, add_candidate, add_late_version, add_release};
 
 fn run_ready(project: &TaggedProject, options: &str) -> ProgramOutput {
     project.run_job("refs/heads/main", &format!("quorate promote --ready {options}"))
