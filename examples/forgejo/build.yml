@@ -61,5 +61,5 @@ jobs:
         with:
           ref: ${{ github.event.repository.default_branch }}
       - run: quorate assemble "$CANDIDATE" --from-tags "$CANDIDATE" --suffix amd64
-      - id: promote
-        run: quorate promote "$CANDIDATE" --tag main --expect-commit "$COMMIT" --wait 1h
+      - run: quorate promote "$CANDIDATE" --tag main --expect-commit "$COMMIT" --wait 1h
+        id: promote
