@@ -201,12 +201,13 @@ fn no_child_process_gets_the_key() {
     let log = env.path("environments");
     env.write(
         "bin/git",
-        format!("#!/bin/sh\nenv >>'{}'\nPATH=${{PATH#*:}} exec git \"$@\"\n", log.display()),
+        format!("#!/bin/sh\nexport -p >>'{}'\nPATH=${{PATH#*:}} exec git \"$@\"\n", log.display()),
     );
     fs::set_permissions(env.path("bin/git"), fs::Permissions::from_mode(0o755)).unwrap();
-    let lines = "export BUILDER_KEY=\"$(base64 <../github.key)\" QUORATE_KEY_PASSPHRASE=unused PATH=\"$PWD/../bin:$PATH\"
+    let lines = "export QUORATE_KEY_PASSPHRASE=unused PATH=\"$PWD/../bin:$PATH\"
         quorate release --digests ../digests --key env:BUILDER_KEY";
-    project.run_job(TAG, lines).exits(0);
+    let key = data_encoding::BASE64.encode(&fs::read(env.path("github.key")).unwrap());
+    ProgramOutput::from_command(project.job_command(TAG, lines).env("BUILDER_KEY", key)).exits(0);
 
     let environments = fs::read_to_string(log).unwrap();
     assert!(environments.contains("GITHUB_REF="));
