@@ -98,8 +98,8 @@ on:
         default: quorate.toml
       policy-ref:
         description: >-
-          The branch, tag or commit with the policy and the files that it names, instead of the default branch. It must
-          not be the commit that is released. During a wait, only a branch is read again
+          The branch, commit or full ref such as `refs/tags/policy` with the policy and the files that it names, instead of
+          the default branch. It must not be the commit that is released
         type: string
         default: ""
       policy-digest:
@@ -257,16 +257,6 @@ jobs:
           policy: ${{ inputs.policy }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
-      - name: Select the source of the policy
-        env:
-          REF: ${{ inputs.policy-ref }}
-        run: | # zizmor: ignore[github-env] git has confirmed the name
-          branch="${REF#refs/heads/}"
-          if [ -z "$REF" ] || git show-ref --verify --quiet "refs/remotes/origin/$branch"; then
-            printf '%s\n' QUORATE_FETCH_POLICY=true "QUORATE_POLICY_REF=origin/${branch:-HEAD}"
-          else
-            echo "QUORATE_POLICY_REF=$(git rev-parse HEAD)"
-          fi >>"$GITHUB_ENV"
       # In the next job, a release without votes would hold up hotfixes and withdrawals. That job reports a failure.
       - id: votes
         name: Wait for the votes
@@ -290,6 +280,8 @@ jobs:
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
         env:
+          QUORATE_FETCH_POLICY: "true"
+          QUORATE_POLICY_REF: origin/${{ inputs.policy-ref || 'HEAD' }}
           QUORATE_CI: ${{ inputs.allow-pending && 'auto' || 'none' }}
       # Reviewers are only asked if there is something to promote.
       - id: late
@@ -311,6 +303,9 @@ jobs:
           anchor-key: ${{ secrets.anchor-key }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
+        env:
+          QUORATE_FETCH_POLICY: "true"
+          QUORATE_POLICY_REF: origin/${{ inputs.policy-ref || 'HEAD' }}
   # Late versions pass through this job too, so they need the same reviewers.
   promote:
     name: promote ${{ inputs.image-name }} ${{ needs.assemble.outputs.versions }}
@@ -332,21 +327,14 @@ jobs:
     outputs:
       digest: ${{ steps.promote.outputs.digest }}
       tags: ${{ steps.promote.outputs.tags }}
+    env:
+      QUORATE_FETCH_POLICY: "true"
+      QUORATE_POLICY_REF: origin/${{ inputs.policy-ref || 'HEAD' }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ inputs.policy-ref || github.event.repository.default_branch }}
           persist-credentials: false
-      - name: Select the source of the policy
-        env:
-          REF: ${{ inputs.policy-ref }}
-        run: | # zizmor: ignore[github-env] git has confirmed the name
-          branch="${REF#refs/heads/}"
-          if [ -z "$REF" ] || git show-ref --verify --quiet "refs/remotes/origin/$branch"; then
-            printf '%s\n' QUORATE_FETCH_POLICY=true "QUORATE_POLICY_REF=origin/${branch:-HEAD}"
-          else
-            echo "QUORATE_POLICY_REF=$(git rev-parse HEAD)"
-          fi >>"$GITHUB_ENV"
       - uses: $/.github/actions/setup
         with:
           built: ${{ needs.assemble.outputs.quorate }}

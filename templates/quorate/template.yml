@@ -60,8 +60,7 @@ spec:
       default: quorate.toml
     policy-ref:
       description: >-
-        Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`. During a
-        wait, only a branch is read again
+        Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`
       default: ""
     policy-digest:
       description: Accept only the policy with this SHA-256 digest. With `any`, only the variable QUORATE_POLICY_DIGEST applies
@@ -710,11 +709,7 @@ quorate:image:
         add_git_setting "remote.$remote.url" "$CI_REPOSITORY_URL"
         fetch_policy_commit
       fi
-      case "$policy_ref" in
-        refs/heads/*) QUORATE_FETCH_POLICY=true QUORATE_POLICY_REF="$remote/${policy_ref#refs/heads/}" ;;
-        *) QUORATE_FETCH_POLICY=false QUORATE_POLICY_REF="$(git rev-parse 'refs/quorate/policy^{commit}')" ;;
-      esac
-      export QUORATE_FETCH_POLICY QUORATE_POLICY_REF
+      export QUORATE_FETCH_POLICY=true QUORATE_POLICY_REF="$remote/$policy_ref"
       if [ "${QUORATE_JOB_POLICY_DIGEST-}" = any ]; then QUORATE_JOB_POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
     - |
       # Writes a response of GitLab's API to the file "response": call_api PATH

@@ -58,8 +58,7 @@ spec:
       default: quorate.toml
     policy-ref:
       description: >-
-        Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`. During a
-        wait, only a branch is read again
+        Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`
       default: ""
     policy-digest:
       description: Accept only the policy with this SHA-256 digest. With `any`, only the variable QUORATE_POLICY_DIGEST applies

@@ -13,9 +13,5 @@ if ! fetch_policy_commit; then
   add_git_setting "remote.$remote.url" "$CI_REPOSITORY_URL"
   fetch_policy_commit
 fi
-case "$policy_ref" in
-  refs/heads/*) QUORATE_FETCH_POLICY=true QUORATE_POLICY_REF="$remote/${policy_ref#refs/heads/}" ;;
-  *) QUORATE_FETCH_POLICY=false QUORATE_POLICY_REF="$(git rev-parse 'refs/quorate/policy^{commit}')" ;;
-esac
-export QUORATE_FETCH_POLICY QUORATE_POLICY_REF
+export QUORATE_FETCH_POLICY=true QUORATE_POLICY_REF="$remote/$policy_ref"
 if [ "${QUORATE_JOB_POLICY_DIGEST-}" = any ]; then QUORATE_JOB_POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi

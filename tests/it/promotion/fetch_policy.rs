@@ -28,7 +28,7 @@ fn a_failed_fetch_is_undecided_and_no_copy_on_the_disk_replaces_it() {
 }
 
 #[test]
-fn only_a_branch_of_a_remote_is_fetched() {
+fn only_a_ref_of_a_remote_is_fetched() {
     let project = RemoteProject::start();
     let hash = project.run_in("forge", "git rev-parse HEAD").stdout;
     project.run("git branch trunk").exits(0);
@@ -43,7 +43,7 @@ fn only_a_branch_of_a_remote_is_fetched() {
 --- stderr
 error: the remote `origin` has no branch `main`
 
-hint: push the branch with the policy, and name it with `--fetch-policy --policy-ref REMOTE/BRANCH`
+hint: push the branch with the policy, and name it with `--fetch-policy --policy-ref REMOTE/BRANCH`. A git tag needs its full name, with `refs/tags/`
 --- exit code 2
 
 "#]]);
@@ -65,6 +65,25 @@ hint: add it with `git remote add origin URL`, or name a branch of another remot
 --- exit code 2
 
 "#]]);
+}
+
+#[test]
+fn a_git_tag_or_a_hash_is_fetched_by_its_full_name() {
+    let project = RemoteProject::start();
+    let tag = "git -c user.name=a -c user.email=a@r.example tag";
+    project.run_in("forge", &format!("{tag} light trunk; {tag} --message=policy annotated trunk")).exits(0);
+    let hash = project.run_in("forge", "git rev-parse trunk").stdout;
+    let expected = project.run(CHECK).exits(0).stdout;
+
+    for name in ["refs/heads/trunk", "refs/tags/light", "refs/tags/annotated", hash.trim()] {
+        assert_eq!(
+            project.run(&format!("{CHECK} --policy-ref origin/{name}")).exits(0).stdout,
+            expected,
+            "{name}"
+        );
+    }
+    project.run(&format!("{CHECK} --policy-ref origin/light")).exits(2).notes("with `refs/tags/`");
+    project.run(&format!("{CHECK} --policy-ref origin/refs/tags/trunk")).exits(2).fails_with("has no ref");
 }
 
 #[test]

@@ -185,9 +185,10 @@ fn run_released_steps(act: &Path) {
 
 /// The default branch requires two builders, and only one votes.
 fn read_policy_ref(act: &Path) {
-    for (policy_ref, source) in
-        [("lenient", "of `origin/lenient`, commit"), ("refs/tags/policy", "of commit")]
-    {
+    for (policy_ref, source) in [
+        ("lenient", "of `origin/lenient`, commit"),
+        ("refs/tags/policy", "of `origin/refs/tags/policy`, commit"),
+    ] {
         let mut checkout = Checkout::new(act, RegistryOptions::default());
         checkout.git(&["checkout", "-q", "-b", "lenient"]);
         checkout.env.write("repository/quorate.toml", checkout.policy_for_branch(1));

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `checkout` | the folders of the current checkout, and the nearest file in them |
 //! | `named_commit` | the commit that `--policy-ref` names |
-//! | `remote_branch`, `remote_settings`, `fetch_error` | the last commit of a remote's branch |
+//! | `remote_branch`, `remote_ref`, `remote_settings`, `fetch_error` | the last commit of a remote's branch |
 //! | `temporary_repository` | a repository without the settings of the checkout |
 //! | `commit_files`, `line_ends` | the files of a commit |
 //! | `committed_policy`, `committed_root` | the policy and the trusted root among these files |
@@ -24,6 +24,7 @@ mod named_commit;
 mod project_copy;
 mod release_checkout;
 mod remote_branch;
+mod remote_ref;
 mod remote_settings;
 mod temporary_repository;
 

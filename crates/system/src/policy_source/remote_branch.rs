@@ -20,6 +20,7 @@ use super::checkout::CheckoutFolders;
 use super::commit_files::CommitFiles;
 use super::fetch_error::{FetchStage, to_fetch_error};
 use super::project_copy::{ProjectCopy, find_project_copy};
+use super::remote_ref::{RefTip, RemoteRef};
 use super::remote_settings::{GitSettings, RemoteSettings, check_git_version};
 use super::temporary_repository::TemporaryRepository;
 use crate::git::{self, GitFailure, GitFailureKind, GitListing, GitRemote, check_is_not_web_page};
@@ -39,12 +40,11 @@ pub struct FetchOptions<'a> {
     pub before_request: &'a (dyn Fn() + Sync),
 }
 
-/// A branch of a remote of the current checkout.
+/// A branch of a remote of the current checkout. A git tag is followed in the same way, and a hash never moves.
 pub(super) struct RemoteBranch {
     checkout: CheckoutFolders,
     remote: String,
-    /// `None` for the default branch.
-    branch: Option<String>,
+    wanted: RemoteRef,
     settings: RemoteSettings,
     connection: GitRemote,
     /// They also have the other remotes.
@@ -63,13 +63,6 @@ pub struct FetchedCommit {
     read_paths: Mutex<BTreeSet<PathBuf>>,
     /// The last commit of the branch that is known to have the same files at `read_paths`.
     last_equal_commit: Mutex<CommitHash>,
-}
-
-/// A branch in the answer of a remote.
-#[derive(Debug, PartialEq, Eq)]
-struct BranchTip {
-    branch: String,
-    commit: CommitHash,
 }
 
 impl RemoteBranch {
@@ -101,7 +94,7 @@ impl RemoteBranch {
         let settings = all_settings.select_remote(remote, &checkout, options.ca_file)?;
         Ok(Self {
             remote: remote.to_owned(),
-            branch: (branch != "HEAD").then(|| branch.to_owned()),
+            wanted: RemoteRef::parse(branch),
             connection: GitRemote::new(options.time_limit, settings.list_names()),
             settings,
             checkout,
@@ -127,11 +120,11 @@ impl RemoteBranch {
             Ok(Some((tip, repository)))
         };
         let fetched = Box::pin(self.connection.retry_outages(attempt)).await;
-        let (BranchTip { branch, commit }, repository) = self.require_branch(fetched, stage)?;
+        let (RefTip { name, commit }, repository) = self.require_branch(fetched, stage)?;
 
         Ok(FetchedCommit {
             source: self.clone(),
-            name: format!("{}/{branch}", self.remote),
+            name: format!("{}/{name}", self.remote),
             last_equal_commit: Mutex::new(commit.clone()),
             commit,
             stage,
@@ -144,11 +137,16 @@ impl RemoteBranch {
         TemporaryRepository::beside_link_to(&self.checkout.repository)
     }
 
-    async fn list_tip(&self, repository: &TemporaryRepository) -> Result<Option<BranchTip>, GitFailure> {
-        let wanted = self.branch.as_ref().map(|branch| format!("refs/heads/{branch}"));
+    async fn list_tip(&self, repository: &TemporaryRepository) -> Result<Option<RefTip>, GitFailure> {
+        let names = self.wanted.list_full_names();
+        if names.is_empty() {
+            return Ok(self.wanted.find_tip(""));
+        }
+
         // `HEAD` tells a missing branch from an answer without any ref.
+        let further = names.iter().map(String::as_str).filter(|name| *name != "HEAD");
         let list: Vec<&str> =
-            ["ls-remote", "--symref", "origin", "HEAD"].into_iter().chain(wanted.as_deref()).collect();
+            ["ls-remote", "--symref", "origin", "HEAD"].into_iter().chain(further).collect();
 
         let mut git = self.new_request(repository, &list)?;
         let listing = match self.connection.list_refs(&mut git).await {
@@ -158,7 +156,7 @@ impl RemoteBranch {
             listing => listing?,
         };
         check_is_not_web_page(&listing, &self.settings.url)?;
-        Ok(find_tip(&listing, self.branch.as_deref()))
+        Ok(self.wanted.find_tip(&listing))
     }
 
     /// Git gets the hash, because it would take a git tag for the name of a missing branch. A server without filters also
@@ -206,15 +204,13 @@ impl RemoteBranch {
         answer: Result<Option<T>, GitFailure>,
         stage: FetchStage,
     ) -> Result<T, Error> {
-        let branch =
-            self.branch.as_ref().map_or("default branch".to_owned(), |branch| format!("branch `{branch}`"));
-        let remote = &self.remote;
+        let Self { wanted, remote, .. } = self;
 
         let to_error =
-            |cause| to_fetch_error(&cause, &format!("the {branch} of `{remote}`"), &self.settings, stage);
+            |cause| to_fetch_error(&cause, &format!("the {wanted} of `{remote}`"), &self.settings, stage);
         answer.map_err(to_error)?.ok_or_else(|| {
-            Error::invalid_request(to_printable_line(&format!("the remote `{remote}` has no {branch}")))
-                .hint("push the branch with the policy, and name it with `--fetch-policy --policy-ref REMOTE/BRANCH`")
+            Error::invalid_request(to_printable_line(&format!("the remote `{remote}` has no {wanted}")))
+                .hint("push the branch with the policy, and name it with `--fetch-policy --policy-ref REMOTE/BRANCH`. A git tag needs its full name, with `refs/tags/`")
         })
     }
 }
@@ -301,44 +297,5 @@ impl FetchedCommit {
         Box::pin(self.source.connection.retry_outages(attempt)).await.map_err(|cause| {
             to_fetch_error(&cause, &format!("`{}`", self.name), &self.source.settings, self.stage)
         })
-    }
-}
-
-/// The tip of a branch, or else of the default branch, in the output of `git ls-remote --symref`. That output also has refs that
-/// only end in the wanted name, such as `refs/tags/HEAD`.
-fn find_tip(listing: &str, branch: Option<&str>) -> Option<BranchTip> {
-    let list_values = |name: String| {
-        let refs = listing.lines().filter_map(|line| line.split_once('\t'));
-        refs.filter(move |(_, listed)| *listed == name).map(|(value, _)| value)
-    };
-
-    let name = branch.map_or("HEAD".to_owned(), |branch| format!("refs/heads/{branch}"));
-    // A remote that is itself a checkout can have a git tag checked out. Its `HEAD` then names no branch.
-    let branch = branch
-        .or_else(|| list_values(name.clone()).find_map(|value| value.strip_prefix("ref: refs/heads/")))?;
-    let commit = list_values(name).find_map(|value| value.parse().ok())?;
-    Some(BranchTip { branch: branch.to_owned(), commit })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_exact_name_of_a_branch_counts() {
-        let [branch, trap] = ["a", "b"].map(|digit| digit.repeat(40));
-        let traps = format!(
-            "{trap}\trefs/tags/HEAD\n{trap}\trefs/tags/refs/heads/main\nref: refs/heads/x\trefs/remotes/o/HEAD\n\
-             {trap}\trefs/heads/x/refs/heads/main\n"
-        );
-        let whole = format!("{traps}ref: refs/heads/main\tHEAD\n{branch}\tHEAD\n{branch}\trefs/heads/main\n");
-        let tip = || Some(BranchTip { branch: "main".to_owned(), commit: branch.parse().unwrap() });
-
-        for name in [None, Some("main")] {
-            assert_eq!(find_tip(&whole, name), tip());
-            assert_eq!(find_tip(&traps, name), None);
-            assert_eq!(find_tip(&format!("{trap}\tHEAD\n"), name), None);
-            assert_eq!(find_tip(&format!("ref: refs/tags/main\tHEAD\n{trap}\tHEAD\n"), name), None);
-        }
     }
 }
