@@ -41,6 +41,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("forge::each_release_of_a_project_stays_pullable", needs, release_on_gitea),
         peers.trial("forge::a_late_vote_still_releases", needs, release_after_late_votes),
+        peers.trial("forge::each_kind_of_run_copies_its_release", needs, copy_each_release),
         peers.trial("forge::a_variant_is_released_next_to_its_image", needs, release_variant),
         peers.trial("forge::the_steps_after_the_first_release_work", needs, follow_later_steps),
     ]
@@ -177,6 +178,47 @@ fn release_after_late_votes([gitea, modules, runner, node, bwrap, buildkit, ..]:
     project.withdraw("1.0.1");
     project.start_late_job().wait_for_job("release", "success");
     project.assert_tags([("latest", "1.0.0"), ("1", "1.0.0"), ("1.0", "1.0.0")]);
+}
+
+fn copy_each_release([gitea, modules, runner, node, bwrap, buildkit, ..]: [&Path; 9]) {
+    let gitea = Gitea::start(gitea, modules);
+    let _runner = gitea.start_runner([runner, node, bwrap, buildkit], &RUNNER_LABELS);
+    let mut project = ForgeProject::create(&gitea, buildkit);
+    project.write("Dockerfile", "FROM scratch\nCOPY message /\n");
+    project.adopt_quorate(&["--platform=amd64"]);
+    project.edit(WORKFLOW, "'2h'", "'1s'");
+
+    let [original, copy] = [REPOSITORY, "shop/copy"].map(|path| format!("{}/{path}", gitea.host()));
+    let policy = project.read("quorate.toml");
+    let rule = &policy[policy.find("[[image]]").unwrap()..policy.find("[[builder]]").unwrap()];
+    let rule =
+        replace_printed(rule, &format!("{original}\""), &format!("{copy}\"\nnames = [\"{original}\"]"));
+    project.write("quorate.toml", &(policy + &rule));
+    for text in ["QUORATE_TO:", "QUORATE_PROMOTE_REF:"] {
+        let lines =
+            replace_printed(&read_printed_block("reference/promotion.md", text), "docker.io/acme/app", &copy);
+        project.write(WORKFLOW, &(project.read(WORKFLOW) + &lines));
+    }
+    let assert_latest_of_copy = |project: &ForgeProject<'_>, version: &str| {
+        let copied = project.run(&["resolve", &format!("{copy}:latest")]).exits(0).stdout;
+        assert_eq!(copied.trim(), project.resolve(version), "{version}");
+    };
+
+    project.push_version("1.0.0").wait_for_job("release", "success");
+    assert_latest_of_copy(&project, "1.0.0");
+
+    project.add_second_builder();
+    project.let_second_builder_push();
+    project.run_second_builder("1.0.0", ProjectRepository);
+    project.edit("quorate.toml", "quorum = 1", "quorum = 2");
+    let candidate = project.push_pending_version("1.1.0");
+    project.run_second_builder(&candidate, ProjectRepository);
+    project.start_late_job().wait_for_job("release", "success");
+    assert_latest_of_copy(&project, "1.1.0");
+
+    let rollback = json!({ "release": "1.0.0", "roll-back": "true" });
+    gitea.start_workflow(REPOSITORY, "release-images.yml", &rollback).wait_for_job("release", "success");
+    assert_latest_of_copy(&project, "1.0.0");
 }
 
 /// Both images of one git tag get the vote of a second builder that runs the printed commands.
