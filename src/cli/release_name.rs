@@ -11,8 +11,8 @@ use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::attestation::NamedTrusts;
-use quorate_verify::policy::Policy;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::{ImageRule, Policy};
 
 use super::session::CommandSession;
 use super::value_parsers::parse_image_name;
@@ -87,6 +87,22 @@ pub(super) fn find_only_image(policy: &Policy) -> Option<&Repository> {
         [rule] if let RepositoryPattern::Exact(repository) = rule.pattern() => Some(repository),
         _ => None,
     }
+}
+
+pub(super) fn require_image_rule(policy: &Policy, repository: &Repository) -> Result<(), Error> {
+    if policy.find_image_rule(repository).is_some() {
+        return Ok(());
+    }
+
+    let patterns = format_patterns(policy.image_rules().iter().map(ImageRule::pattern));
+    Err(Error::invalid_request(format!("the policy has no rule for `{repository}`"))
+        .hint_policy_change(&format!("check the name. The policy has {patterns}")))
+}
+
+/// A list for a message. The variants of an image share their pattern.
+pub(super) fn format_patterns<'a>(patterns: impl IntoIterator<Item = &'a RepositoryPattern>) -> String {
+    let distinct = BTreeSet::from_iter(patterns);
+    distinct.iter().map(|pattern| format!("`{pattern}`")).collect::<Vec<_>>().join(", ")
 }
 
 impl VersionSearch<'_> {

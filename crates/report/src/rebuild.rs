@@ -12,6 +12,7 @@ use quorate_types::reason::{Reason, RebuildCode};
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::alarms::is_revocation;
+use quorate_verify::policy::model::names::short_ref_name;
 use quorate_verify::policy::rejected_votes::RejectedVote;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
@@ -358,11 +359,6 @@ impl RebuildRow {
         }
         (status >= RebuildStatus::Contradiction).then_some(name)
     }
-}
-
-/// The name of a branch or tag without `refs/heads/` or `refs/tags/`.
-pub fn short_ref_name(git_ref: &str) -> &str {
-    git_ref.splitn(3, '/').last().unwrap_or(git_ref)
 }
 
 /// One run.

@@ -20,6 +20,7 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::model::names::to_tag_characters;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use url::Url;
@@ -272,10 +273,10 @@ pub(super) async fn find_commit_of_job(image: &ImageName, session: &CommandSessi
     }
 
     let git_tag = image.tag()?.as_str().strip_prefix("git-")?;
-    // A tag cannot have the `/` or `+` of a git tag.
-    let simplify = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
     let job = origin::find_git_tag_of_job().await?;
-    (simplify(&job.name) == simplify(git_tag)).then_some(job.commit)
+    // Scripts also replace the `/` or `+` of a git tag by `_`.
+    let spell = |name: &str| to_tag_characters(name).replace('_', "-");
+    (spell(&job.name) == spell(git_tag)).then_some(job.commit)
 }
 
 #[derive(Clone)]

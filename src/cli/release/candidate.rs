@@ -15,7 +15,7 @@ use quorate_verify::policy::model::names::to_tag_characters;
 use quorate_verify::policy::{ImageRule, Policy};
 
 use crate::cli::assemble::DIGEST_NOT_ALLOWED;
-use crate::cli::release_name::find_only_image;
+use crate::cli::release_name::{find_only_image, format_patterns, require_image_rule};
 use crate::cli::value_parsers::parse_image_name;
 
 /// The argument of `release`.
@@ -64,14 +64,12 @@ impl Candidate {
     ) -> Result<Self, Error> {
         let repository =
             name.map(|name| &name.repository).or_else(|| find_only_image(policy)).ok_or_else(|| {
+                let patterns = format_patterns(policy.image_rules().iter().map(ImageRule::pattern));
                 Error::invalid_request("the policy has several images, and the command names none")
-                    .hint(format!("add its repository after `release`: {}", list_patterns(policy)))
+                    .hint(format!("add its repository after `release`: {patterns}"))
             })?;
+        require_image_rule(policy, repository)?;
         let rules = policy.rules_for_repository(repository);
-        if rules.is_empty() {
-            return Err(Error::invalid_request(format!("the policy has no rule for `{repository}`"))
-                .hint_policy_change(&format!("check the name. The policy has {}", list_patterns(policy))));
-        }
 
         let (tag, source) = if let Some(tag) = name.and_then(|name| name.tag.clone()) {
             (tag, None)
@@ -136,11 +134,4 @@ async fn find_only_git_tag(commit: &CommitHash) -> Result<Option<String>, Error>
             .hint(to_printable_line(&format!("choose one with `--ref`: {}", git_tags.join(", ")))));
     }
     Ok(git_tags.pop())
-}
-
-fn list_patterns(policy: &Policy) -> String {
-    let mut patterns: Vec<_> =
-        policy.image_rules().iter().map(|rule| format!("`{}`", rule.pattern())).collect();
-    patterns.dedup();
-    patterns.join(", ")
 }

@@ -6,11 +6,11 @@ use std::cmp::Reverse;
 use futures_util::future::try_join_all;
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::mirror::{GitMirror, GitRef};
-use quorate_report::rebuild::short_ref_name;
 use quorate_report::verdict::VOTES_ELSEWHERE_ADVICE;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::model::names::short_ref_name;
 
 use super::{RebuildProject, RebuildRun};
 

@@ -8,10 +8,11 @@ use quorate_rebuild::output::BuildFolder;
 use quorate_rebuild::removal::warn_if_not_removed;
 use quorate_rebuild::sandbox::BuildConditions;
 use quorate_rebuild::state::{BuildRecord, RebuildState, StateFolder};
-use quorate_report::rebuild::{MISSING_SPACE_FINDING, RebuildRow, RebuildStatus, short_ref_name};
+use quorate_report::rebuild::{MISSING_SPACE_FINDING, RebuildRow, RebuildStatus};
 use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::attestation::BuildContent;
+use quorate_verify::policy::model::names::short_ref_name;
 
 use super::disk_space::{FIRST_BUILD, KeptBuilds, SECOND_BUILD, list_build_folders};
 use super::vote::uncounted_vote_error;

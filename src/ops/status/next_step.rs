@@ -133,7 +133,7 @@ impl StatusRun<'_> {
 
         let detail = format!(
             "several commits have votes for {}. Only if its git tag points to {commit:.7}, {step}",
-            name_newest_release(row)
+            name_release(row)
         );
         Some(Remedy::new(detail, command.to_string()))
     }
@@ -258,7 +258,7 @@ impl StatusRun<'_> {
 
         let tags = row.promotion.as_ref()?.list_rolled_back_tags();
         let withdrawal = approved.find_withdrawal_after_rollback(row, &tags)?;
-        let name = name_newest_release(row);
+        let name = name_release(row);
         let lead = format!(
             "the release log has {name}, so `verify` refuses {} until you withdraw it",
             format_tag_list(&tags)
@@ -279,11 +279,11 @@ impl StatusRun<'_> {
         let tags = format_tag_list(tags);
         let detail = format!(
             "if the promotion of {} was interrupted, or a client moved {tags} by mistake, complete the release",
-            name_newest_release(row)
+            name_release(row)
         );
         let completion = completing_command.map(|command| Remedy::new(detail, command.to_string()));
         let withdrawal = withdrawal.and_then(|withdrawal| {
-            let lead = format!("if you have rolled back {tags}, withdraw {}", name_newest_release(row));
+            let lead = format!("if you have rolled back {tags}, withdraw {}", name_release(row));
             self.advise_withdrawal(&lead, repository, row, withdrawal)
         });
         completion.into_iter().chain(withdrawal).collect()
@@ -348,13 +348,13 @@ impl ApprovedReleases {
 }
 
 pub(super) fn describe_tags_behind(tags: &[Tag], row: &ReleaseRow) -> String {
-    format!("{} is released, but lacks {}", name_newest_release(row), format_tag_list(tags))
+    format!("{} is released, but lacks {}", name_release(row), format_tag_list(tags))
 }
 
 pub(super) fn format_tag_list(tags: &[Tag]) -> String {
     join_with_conjunction(&tags.iter().map(|tag| format!("`{tag}`")).collect::<Vec<_>>(), "and")
 }
 
-fn name_newest_release(row: &ReleaseRow) -> String {
+fn name_release(row: &ReleaseRow) -> String {
     row.version.as_ref().map_or_else(|| "the newest release".to_owned(), ToString::to_string)
 }

@@ -96,7 +96,12 @@ pub fn to_tag_characters(name: &str) -> String {
 
 /// The part of a candidate's tag for a full git ref. It is short, so that a commit and a platform fit into the tag too.
 pub fn spell_ref_in_tag(git_ref: &str) -> String {
-    format!("{:.50}", to_tag_characters(git_ref.splitn(3, '/').last().unwrap_or(git_ref)))
+    format!("{:.50}", to_tag_characters(short_ref_name(git_ref)))
+}
+
+/// The name of a branch or git tag without `refs/heads/` or `refs/tags/`.
+pub fn short_ref_name(git_ref: &str) -> &str {
+    git_ref.splitn(3, '/').last().unwrap_or(git_ref)
 }
 
 /// Whether deployments follow the tag by default: `latest`, or that of a variant, such as `latest-cuda`.
@@ -279,6 +284,13 @@ mod tests {
             versions.dedup();
             assert_eq!(versions.iter().map(ToString::to_string).collect::<Vec<_>>(), expected, "{tag}");
         }
+    }
+
+    #[test]
+    fn a_ref_in_a_tag_is_short_and_has_only_valid_characters() {
+        assert_eq!(spell_ref_in_tag("refs/heads/release/1_4"), "release-1_4");
+        assert_eq!(spell_ref_in_tag("refs/tags/@acme/é@1.0+b"), "-acme----1.0-b");
+        assert_eq!(spell_ref_in_tag(&format!("refs/tags/{}", "a".repeat(200))), "a".repeat(50));
     }
 
     #[test]
