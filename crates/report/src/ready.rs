@@ -1,6 +1,6 @@
 //! The report of `promote --ready`: the promotions that were due, and the releases that need attention.
 
-use quorate_types::error::Error;
+use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::names::is_latest_tag;
@@ -99,6 +99,9 @@ impl ReadyReport {
 
 impl RenderReport for ReadyReport {
     fn render_text(&self, style: TextStyle) -> String {
+        if self.due.is_empty() && self.failures.iter().any(|error| error.kind() != ErrorKind::No) {
+            return format!("it is not known whether a promotion is due in {}", self.repository);
+        }
         if self.due.is_empty() {
             return format!("no promotion is due in {}", self.repository);
         }

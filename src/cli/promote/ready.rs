@@ -16,6 +16,7 @@ use quorate_system::{files, git};
 use quorate_types::error::Error;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::policy::plan::AllowedTargets;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 use quorate_verify::policy::{ImageRule, Policy};
 
@@ -23,6 +24,7 @@ use super::steps::check_quorum_and_tags;
 use super::{PromoteArgs, PromoteSettings, PromotionResources};
 use crate::cli::command::CommandOutput;
 use crate::cli::policy_loader::{LoadedPolicy, PolicyNeed};
+use crate::cli::release_name::{format_patterns, require_image_rule};
 use crate::cli::release_records::ReleaseRecordArgs;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts;
@@ -145,16 +147,13 @@ impl PromoteArgs {
         let is_copy = |pattern: &&RepositoryPattern| matches!(pattern, RepositoryPattern::Exact(one) if self.to.as_ref() == Some(one));
         let patterns: BTreeSet<_> =
             policy.image_rules().iter().map(ImageRule::pattern).filter(|one| !is_copy(one)).collect();
-        let names = || patterns.iter().map(|pattern| format!("`{pattern}`")).collect::<Vec<_>>().join(", ");
 
         match (named, patterns.first()) {
-            (Some(named), _) if policy.find_image_rule(named).is_some() => Ok(named.clone()),
-            (Some(named), _) => Err(Error::invalid_request(format!("the policy has no rule for `{named}`"))
-                .hint_policy_change(&format!("check the name. The policy has {}", names()))),
+            (Some(named), _) => require_image_rule(policy, named).map(|()| named.clone()),
             (None, Some(RepositoryPattern::Exact(only))) if patterns.len() == 1 => Ok(only.clone()),
             (None, _) => {
                 Err(Error::invalid_request("the policy has several repositories, and the command names none")
-                    .hint(format!("add one after `--ready`: {}", names())))
+                    .hint(format!("add one after `--ready`: {}", format_patterns(patterns))))
             }
         }
     }
@@ -212,6 +211,7 @@ impl PromoteArgs {
         let settings = PromoteSettings {
             to: None,
             tags: due.tags.clone(),
+            targets: AllowedTargets::OnlyPromotedRelease,
             expected_commit: Some(due.commit.clone()),
             ..self.to_settings(repository.at_digest(due.digest).into(), session)?
         };

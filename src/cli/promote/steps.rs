@@ -19,6 +19,7 @@ use quorate_types::oci::{Reference, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::AllowedTargets;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
@@ -65,6 +66,7 @@ pub(in crate::cli) struct PromoteSettings<'a> {
     pub(in crate::cli) expect_old: BTreeMap<Tag, ExpectedTagTarget>,
     pub(in crate::cli) allow_rollback: bool,
     pub(in crate::cli) adopt: Vec<AdoptedImage>,
+    pub(in crate::cli) targets: AllowedTargets,
     pub(in crate::cli) untag: BTreeSet<Tag>,
     pub(in crate::cli) no_attachments: bool,
     pub(in crate::cli) dry_run: bool,
@@ -121,6 +123,7 @@ impl<'a> PromoteSettings<'a> {
             expect_old: BTreeMap::new(),
             allow_rollback: false,
             adopt: Vec::new(),
+            targets: AllowedTargets::NewerReleasesToo,
             untag: BTreeSet::new(),
             no_attachments: false,
             dry_run: false,
@@ -295,6 +298,7 @@ impl<'a> PromoteSettings<'a> {
             expect_old: self.expect_old.clone(),
             allow_rollback: self.allow_rollback,
             adopt: self.adopt.clone(),
+            targets: self.targets,
             wait: self.wait,
             step_timeout: self.step_timeout,
             copy_timeout: self.copy_timeout,

@@ -4,16 +4,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use futures_util::future::{join, try_join};
-use quorate_clients::registry::{Access, RawManifest, Registry};
-use quorate_image::ImageStore;
+use futures_util::future::{join, join_all, try_join};
+use quorate_clients::registry::{Access, RawManifest, Registry, UnlistedBundles, VoteSearch};
+use quorate_image::{ImageLocation, ImageStore};
+use quorate_judge::image_parts::VOTE_PREDICATE_TYPES;
 use quorate_report::assemble::AssembleOutcome;
 use quorate_report::release::ReleaseReport;
 use quorate_system::ci::origin;
 use quorate_system::files::{self, build_outputs};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
-use quorate_types::oci::{Digest, Repository};
+use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::AcceptedSigner;
 use quorate_verify::policy::{Builder, Policy};
@@ -37,6 +38,8 @@ use crate::ops::attest::own_builds::AttestOptions;
 
 /// An early read only saves time, so it holds up the run for at most this long.
 const EARLY_READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// More than the platforms of any release.
+const MAX_EARLY_IMAGES: usize = 16;
 
 /// What all steps share.
 struct ReleaseContext<'a> {
@@ -79,30 +82,46 @@ impl ReleaseArgs {
         let mut resources = PromotionResources::default();
         promotion.check_request(loaded.policy(), &mut resources.keys, session)?;
 
-        let context = ReleaseContext { registry, reader, loaded: &loaded, candidate, session };
-        let (index, source) = match &self.digests {
-            Some(digests) => Box::pin(self.assemble_and_vote(&context, digests, report)).await?,
-            None => (Box::pin(self.assemble(&context, report)).await?.digest, candidate.source.clone()),
+        let unlisted = &UnlistedBundles::default();
+        let voting = &registry.with_later_listing(unlisted);
+        let context = ReleaseContext { registry: voting, reader, loaded: &loaded, candidate, session };
+        let assembled = match &self.digests {
+            Some(digests) => Box::pin(self.assemble_and_vote(&context, digests, report)).await,
+            None => Box::pin(self.assemble(&context, report))
+                .await
+                .map(|index| (index.digest, candidate.source.clone())),
         };
-
-        // Another job may move the candidate's tag during the wait.
-        promotion.image = ImageName {
-            reference: candidate.repository.at_digest(index),
-            pinned_tag: Some(candidate.tag.clone()),
-        };
-        promotion.job_commit = match &source {
-            Some(source) => (!has_expected_commit(session)).then(|| source.commit.clone()),
-            None => find_commit_of_job(&promotion.image, session).await,
-        };
-        promotion.git_ref = source.and_then(|source| source.git_ref).or(given.git_ref);
 
         resources.registry = Some(reader.clone());
         resources.has_paused = self.digests.is_some();
         resources.policy = Some(loaded);
-        let promotion = promotion.with_own_command(session);
-        let (promoted, error) = Box::pin(promotion.promote(&mut resources, session)).await?.end_step(session);
-        report.promotion = Some(promoted);
-        error.map_or(Ok(()), Err)
+        let promote = async {
+            let (index, source) = assembled?;
+            // Another job may move the candidate's tag during the wait.
+            promotion.image = ImageName {
+                reference: candidate.repository.at_digest(index),
+                pinned_tag: Some(candidate.tag.clone()),
+            };
+            promotion.job_commit = match &source {
+                Some(source) => (!has_expected_commit(session)).then(|| source.commit.clone()),
+                None => find_commit_of_job(&promotion.image, session).await,
+            };
+            promotion.git_ref = source.and_then(|source| source.git_ref).or(given.git_ref);
+
+            let promotion = promotion.with_own_command(session);
+            let (promoted, error) = promotion.promote(&mut resources, session).await?.end_step(session);
+            report.promotion = Some(promoted);
+            error.map_or(Ok(()), Err)
+        };
+
+        // The vote for one platform is also listed if that for another has failed.
+        let list_votes = async {
+            let registry = reader.with_deadline(session.timeout_or(timeouts::CHECK_SECONDS));
+            let notes =
+                session.interrupt.run_with_grace_period(Duration::ZERO, registry.list_bundles(unlisted));
+            notes.await.iter().flatten().for_each(|note| session.print_note(note));
+        };
+        join(Box::pin(promote), Box::pin(list_votes)).await.0
     }
 
     async fn load_policy(&self, reader: &Registry, session: &CommandSession) -> Result<LoadedPolicy, Error> {
@@ -111,7 +130,7 @@ impl ReleaseArgs {
         Ok(try_join(Box::pin(request.load(session)), early_reads).await?.0)
     }
 
-    /// Logs in, and reads the images of `--digests`. A later step repeats each read that fails, and reports it.
+    /// Logs in, and reads the images of `--digests` with their votes. A later step repeats each read that fails, and reports it.
     async fn read_images_early(&self, reader: &Registry) -> Option<()> {
         // A login without a host must wait for the policy, which can add registries (invariant 26).
         let repository = self.guess_repository().filter(|_| !reader.has_login_without_host())?;
@@ -123,7 +142,21 @@ impl ReleaseArgs {
             return None;
         };
         let sources = build_outputs::read_digest_folder(digests, &repository).ok()?;
-        read_sources_early(&reader.with_deadline(EARLY_READ_TIMEOUT), &sources).await;
+        let reader = &reader.with_deadline(EARLY_READ_TIMEOUT);
+        let images = sources.iter().take(MAX_EARLY_IMAGES).filter_map(|source| match &source.place {
+            ImageLocation::Registry(Reference { target: TagOrDigest::Digest(digest), .. }) => Some(*digest),
+            _ => None,
+        });
+        let votes = images.map(|subject| {
+            let predicate_types = &VOTE_PREDICATE_TYPES;
+            reader.read_votes_early(VoteSearch {
+                repository: &repository,
+                subject,
+                slots: &[],
+                predicate_types,
+            })
+        });
+        join(read_sources_early(reader, &sources), join_all(votes)).await;
         Some(())
     }
 
@@ -179,7 +212,8 @@ impl ReleaseArgs {
             .first()
             .map(|build| ReleasedSource { commit: build.commit.clone(), git_ref: build.git_ref.clone() });
 
-        let index = Box::pin(self.assemble(context, report)).await?;
+        let comparison = Box::pin(builds.compare_early(voter.to_context())).map(Ok);
+        let (index, ()) = try_join(Box::pin(self.assemble(context, report)), comparison).await?;
         let digest = index.digest;
         let builds = builds.with_image(index);
         // The promotion judges the index that the registry returns. It repeats this read if it fails.

@@ -12,13 +12,13 @@ use quorate_clients::registry::Registry;
 use quorate_clients::registry::tag_writer::{self, CandidateTag};
 use quorate_image::handover::ImageSource;
 use quorate_image::release::{AssemblyRefusal, ImageFaultCode, ReleaseRequirements, SourceImage};
-use quorate_image::{Annotations, ImageStore, release};
+use quorate_image::{Annotations, ImageLocation, ImageStore, release};
 use quorate_report::assemble::{AssembleOutcome, AssembledIndex};
 use quorate_storage::layout::ImageLayout;
 use quorate_storage::{images, layers};
 use quorate_types::error::Error;
 use quorate_types::oci::annotation;
-use quorate_types::oci::{ImageIndex, Tag, media_type};
+use quorate_types::oci::{ImageIndex, Reference, Tag, TagOrDigest, media_type};
 use quorate_types::text::to_printable_line;
 
 use self::platform_tags::{check_platform_tags, describe_dropped_platforms};
@@ -158,7 +158,7 @@ async fn build_and_write_index(
     if request.dry_run {
         preview_version_tags(registry, &mut assembled, &request.tags).await;
     } else {
-        assembled.warnings.extend(store_by_digest(registry, &at_destination, &request.store).await);
+        assembled.warnings.extend(store_by_digest(registry, &at_destination, &request).await);
         write_index_with_fallback(registry, &mut assembled, &request).await?;
     }
     Ok(assembled)
@@ -187,8 +187,20 @@ fn describe_unread_target(error: &Error) -> String {
 
 /// Stores the images that the target already has by digest, so that they outlast their tags. Returns a warning for each
 /// failure.
-async fn store_by_digest(registry: &Registry, images: &[&SourceImage], store: &ImageStore) -> Vec<String> {
-    let ImageStore::Repository(repository) = store else { return Vec::new() };
+async fn store_by_digest(
+    registry: &Registry,
+    images: &[&SourceImage],
+    request: &AssembleRequest,
+) -> Vec<String> {
+    let ImageStore::Repository(repository) = &request.store else { return Vec::new() };
+    // Such images usually have no tag. A promotion stores them in any case (invariant 31).
+    let is_digest = |source: &ImageSource| {
+        matches!(source.place, ImageLocation::Registry(Reference { target: TagOrDigest::Digest(_), .. }))
+    };
+    if request.sources.iter().all(is_digest) && !registry.drops_untagged_manifests(repository) {
+        return Vec::new();
+    }
+
     let pushes = images.iter().map(|SourceImage { manifest, .. }| async move {
         let error =
             registry.retain_manifest(repository, &manifest.media_type, manifest.bytes()).await.err()?;

@@ -3,6 +3,7 @@
 mod address;
 mod attached_votes;
 mod build_check;
+mod compared_image;
 mod dissent_check;
 mod earlier_vote;
 mod existing_votes;

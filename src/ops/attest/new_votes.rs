@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use futures_util::future::{join, join_all, try_join_all};
 use quorate_clients::registry::{CollectedBundles, RawManifest, Registry};
 use quorate_report::attest::{AttestOutcome, BuildMismatch};
-use quorate_storage::layer_cache::LayerCache;
 use quorate_storage::pushed_config::hash_image_id;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
@@ -15,8 +14,8 @@ use quorate_verify::policy::{AgreementLevel, Policy};
 use quorate_verify::release_log::release::hash_image_leaf;
 
 use super::address::join_existing_votes;
-use super::attached_votes::{fetch_attached_votes, limit_wait_for_votes};
-use super::build_check::{compare_build_with_image, fetch_platform_manifest};
+use super::build_check::fetch_platform_manifest;
+use super::compared_image::ComparedImage;
 use super::dissent_check::{DissentCheck, find_other_commit};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::existing_votes::ExistingVotes;
@@ -28,7 +27,6 @@ use super::request::{VoteContext, VoteRequest};
 use super::room;
 use super::slip_check::{SlipCheck, check_labels_of_vote};
 use super::uncounted_votes::VoteJudge;
-use super::vote_content::VoteInputs;
 
 /// The result of comparing a build with the pushed image.
 enum VotePreparation {
@@ -74,11 +72,8 @@ pub(super) async fn sign_votes_for_inputs(
 ) -> Result<Vec<AttestOutcome>, Error> {
     let inputs = own.map(|own| &own.inputs);
     let reader = own.map_or(registry, |own| &own.image_reader);
-    let cache = if request.options.use_layer_cache { LayerCache::open() } else { LayerCache::default() };
-    let compared = request
-        .builds
-        .iter()
-        .map(|build| prepare_vote(reader, image, request, build, inputs, &cache, messages));
+    let compared =
+        request.builds.iter().map(|build| prepare_vote(reader, image, request, build, own, messages));
     // The search for earlier votes needs the signer.
     let (mut compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
     if inputs.is_some() {
@@ -276,20 +271,19 @@ async fn prepare_vote(
     image: &RawManifest,
     request: &VoteRequest,
     build: &BuildPredicate,
-    inputs: Option<&VoteInputs<'_>>,
-    cache: &LayerCache,
+    own: Option<&OwnBuilds<'_>>,
     messages: &impl Messages,
 ) -> Result<VotePreparation, Error> {
+    let inputs = own.map(|own| &own.inputs);
     let repository = &request.image.repository;
     let (subject, manifest) = fetch_platform_manifest(registry, &request.image, image, build.system).await?;
-    let vote_reader = &limit_wait_for_votes(registry, request);
-    let (compared, attached_votes) = join(
-        compare_build_with_image(registry, repository, build, &manifest, cache),
-        Box::pin(fetch_attached_votes(vote_reader, &request.vote_repository, subject.digest, &request.slot)),
-    )
-    .await;
+    let ComparedImage { mismatch, attached_votes } =
+        match own.and_then(|own| own.take_compared_image(build.system, subject.digest)) {
+            Some(compared) => compared,
+            None => Box::pin(ComparedImage::read(registry, request, build, &manifest)).await,
+        };
 
-    let mismatch = compared?;
+    let mismatch = mismatch?;
     if let Some((inputs, mismatch)) = inputs.zip(mismatch.as_ref()) {
         let check = SlipCheck { inputs, build, image: &request.image, pushed: &manifest };
         Box::pin(check.run(registry, mismatch, messages)).await?;

@@ -1,19 +1,24 @@
 //! From the options of `attest` to the request for votes: the builder, its builds and its slot.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 
 use futures_util::FutureExt as _;
-use futures_util::future::{OptionFuture, try_join};
+use futures_util::future::{OptionFuture, join_all, try_join};
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_system::clock;
 use quorate_system::messages::Messages;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
-use quorate_types::oci::{NixSystem, Reference, Repository, Slot};
+use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Slot};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{BuildPredicate, PublicKey};
 use quorate_verify::policy::{AgreementLevel, Builder, Policy};
 
+use super::build_check::fetch_platform_manifest;
+use super::compared_image::ComparedImage;
 use super::pushed_builds::PushedBuilds;
 use super::request::{VoteContext, VoteOptions, VoteRequest, needs_contract_signature};
 use super::stated_build::StatedBuild;
@@ -44,6 +49,8 @@ pub(crate) struct OwnBuilds<'a> {
     pub(super) image_reader: Registry,
     /// The image that gets the votes, if it is known already.
     image: Option<Result<RawManifest, Error>>,
+    /// The results of [`Self::compare_early`], by the digest of each manifest.
+    compared: Mutex<BTreeMap<(NixSystem, Digest), ComparedImage>>,
 }
 
 impl AttestOptions {
@@ -81,7 +88,7 @@ impl AttestOptions {
         let release = VotedRelease::new(&self.image, policy);
         let inputs = VoteInputs::read(registry, stated, pushed, release).await?;
         let builds = inputs.resolve_builds(registry, messages).await?;
-        Ok(OwnBuilds { options: self, inputs, builds, image_reader, image: None })
+        Ok(OwnBuilds { options: self, inputs, builds, image_reader, image: None, compared: Mutex::default() })
     }
 
     /// The builder of `--builder`, or the owner of the key.
@@ -158,6 +165,27 @@ impl OwnBuilds<'_> {
     /// The votes go to this index, wherever its tag points by now.
     pub(crate) fn with_image(self, image: RawManifest) -> Self {
         Self { image: Some(Ok(image)), ..self }
+    }
+
+    /// Compares the images of `--digests` before their index exists. The vote reports each failure.
+    pub(crate) async fn compare_early(&self, context: VoteContext<'_>) {
+        let (Some(pushed), Ok(request)) = (&self.inputs.pushed, &self.to_vote_request(context)) else {
+            return;
+        };
+        let reader = &self.image_reader;
+
+        let comparisons = self.builds.iter().map(|build| async move {
+            let image = pushed.find_manifest(build.system)?;
+            let raw = fetch_required_manifest(reader, image).await.ok()?;
+            let (_, manifest) = fetch_platform_manifest(reader, image, &raw, build.system).await.ok()?;
+            Some(((build.system, raw.digest), ComparedImage::read(reader, request, build, &manifest).await))
+        });
+        let compared = join_all(comparisons).await;
+        lock(&self.compared).extend(compared.into_iter().flatten());
+    }
+
+    pub(super) fn take_compared_image(&self, system: NixSystem, manifest: Digest) -> Option<ComparedImage> {
+        lock(&self.compared).remove(&(system, manifest))
     }
 
     /// The image that gets the votes.

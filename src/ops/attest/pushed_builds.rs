@@ -104,8 +104,12 @@ impl<'a> PushedBuilds<'a> {
         self.images.get(&system).map(|build| build.config_digest)
     }
 
+    pub(super) fn find_manifest(&self, system: NixSystem) -> Option<&Reference> {
+        self.images.get(&system).map(|build| &build.manifest)
+    }
+
     pub(super) fn find_image(&self, system: NixSystem) -> Option<ImageLocation> {
-        self.images.get(&system).map(|build| ImageLocation::Registry(build.manifest.clone()))
+        self.find_manifest(system).cloned().map(ImageLocation::Registry)
     }
 
     /// Only the build for one system.

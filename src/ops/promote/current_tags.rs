@@ -64,8 +64,11 @@ struct FetchedTag {
     manifest: Option<Arc<RawManifest>>,
 }
 
-/// The tags of the request, if they were read during the verdict.
-pub(super) type EarlyTags = Option<Result<FetchedTags, Error>>;
+/// A read during the verdict. It only counts if the approval has the same tags.
+pub(super) struct EarlyTags {
+    pub(super) tags: Vec<(Tag, TagKind)>,
+    pub(super) fetched: Result<FetchedTags, Error>,
+}
 
 impl ImageUnderTag {
     /// Whether the votes approve a release of the image that the tag accepts.
@@ -94,24 +97,16 @@ impl PlannedTags {
 }
 
 impl PromotionRun<'_> {
-    /// Reads the tags of the request while the image is judged, which saves round trips. `None` if the tags are not known
-    /// yet, or if the verdict can take long.
-    pub(super) async fn read_named_tags_early(&self, image: &RawManifest) -> EarlyTags {
-        if self.named_tags.is_empty() || self.request.wait.is_some() {
-            return None;
-        }
-        Some(self.fetch_tag_targets_and_tag_list(image.clone(), &self.named_tags).await)
-    }
-
     /// Reads the tags of the release, unless they were `read_early`, and plans them.
     pub(super) async fn read_and_plan_tags(
         &self,
         image: &ApprovedImage,
-        read_early: EarlyTags,
+        read_early: Option<EarlyTags>,
     ) -> Result<PlannedTags, Error> {
-        let mut fetched = match read_early {
-            Some(tags) => tags?,
-            None => self.fetch_tag_targets_and_tag_list(image.manifest(), &self.release_tags(image)).await?,
+        let release_tags = self.release_tags(image);
+        let mut fetched = match read_early.filter(|early| early.tags == release_tags) {
+            Some(early) => early.fetched?,
+            None => self.fetch_tag_targets_and_tag_list(image.manifest(), &release_tags).await?,
         };
         let approval = &image.approval;
         let mut tags = self.judge_tagged_images(&mut fetched, approval);
@@ -211,7 +206,7 @@ impl PromotionRun<'_> {
             .collect()
     }
 
-    async fn fetch_tag_targets_and_tag_list(
+    pub(super) async fn fetch_tag_targets_and_tag_list(
         &self,
         image: RawManifest,
         tags: &[(Tag, TagKind)],

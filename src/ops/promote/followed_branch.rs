@@ -3,11 +3,13 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join;
 use quorate_system::clock;
 use quorate_system::policy_source::FetchedCommit;
 use quorate_types::error::Error;
 use tokio::sync::Mutex;
 
+use super::early_tags::Attempt;
 use super::{PromotionEarlyEnd, PromotionRun, to_changed_policy_error};
 
 /// A promotion asks for the branch again after this time, also without a pause.
@@ -79,6 +81,20 @@ impl PromotionRun<'_> {
     /// Asks for the branch after any pause. Each signature, each copy and each final refusal follow this step.
     pub(super) async fn confirm_policy(&self) -> Result<(), PromotionEarlyEnd> {
         self.end_if_outdated(self.check_branch(AskAfter::MinuteOrPause).await)
+    }
+
+    /// Sends the request of the next [`Self::confirm_policy`] during `step`, unless the run only polls for votes.
+    pub(super) async fn confirm_policy_during<T>(
+        &self,
+        step: impl Future<Output = Result<T, PromotionEarlyEnd>>,
+        attempt: Attempt,
+    ) -> Result<T, PromotionEarlyEnd> {
+        if attempt == Attempt::Later {
+            return step.await;
+        }
+
+        let (result, confirmed) = join(step, self.confirm_policy()).await;
+        result.and_then(|value| confirmed.map(|()| value))
     }
 
     /// Like [`Self::confirm_policy`], before each attempt to write a tag. Returns whether it has asked the remote.

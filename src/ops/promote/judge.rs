@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 
-use futures_util::future::{Either, join, ready, select, try_join};
+use futures_util::future::{Either, ready, select, try_join};
 use quorate_clients::registry::{RawManifest, RegistryError};
 use quorate_judge::context::{ImageRepositories, JudgedImage, JudgingContext, ReadVotes};
 use quorate_judge::image_parts::fetch_required_manifest;
@@ -25,6 +25,7 @@ use quorate_verify::unread_votes::{UnreadVotes, is_valid_without_unread_votes, l
 use serde_json::json;
 
 use super::current_tags::EarlyTags;
+use super::early_tags::Attempt;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::ops::attachments::{copy_attachments, find_release_attachments};
 use crate::ops::promote::copy;
@@ -48,27 +49,28 @@ impl PromotionRun<'_> {
     pub(super) async fn judge_release(
         &self,
         image: &RawManifest,
+        attempt: Attempt,
         journal: &mut Journal,
-    ) -> Result<(JudgedRelease, EarlyTags), PromotionEarlyEnd> {
-        let (judgement, named_tags) = if self.request.is_copy() {
-            Box::pin(self.judge_and_copy(image, journal)).await?
+    ) -> Result<(JudgedRelease, Option<EarlyTags>), PromotionEarlyEnd> {
+        let (judgement, early_tags) = if self.request.is_copy() {
+            Box::pin(self.judge_and_copy(image, attempt, journal)).await?
         } else if *self.request.destination() != self.request.image.repository {
             (Box::pin(self.judge_as_if_copied(image)).await?, None)
         } else {
-            return self.judge_release_at_source(image, journal).await;
+            return self.judge_release_at_source(image, attempt, journal).await;
         };
 
-        Ok((self.require_approval(judgement, journal)?, named_tags))
+        Ok((self.require_approval(judgement, journal)?, early_tags))
     }
 
     pub(super) async fn judge_release_at_source(
         &self,
         image: &RawManifest,
+        attempt: Attempt,
         journal: &mut Journal,
-    ) -> Result<(JudgedRelease, EarlyTags), PromotionEarlyEnd> {
-        let (judgement, named_tags) =
-            join(self.judge_with_version_tags(image), self.read_named_tags_early(image)).await;
-        Ok((self.require_approval(judgement?, journal)?, named_tags))
+    ) -> Result<(JudgedRelease, Option<EarlyTags>), PromotionEarlyEnd> {
+        let judge = async { self.require_approval(self.judge_with_version_tags(image).await?, journal) };
+        self.read_tags_during(Box::pin(judge), image, attempt).await
     }
 
     /// The dry run of a copy. The real run also counts the statements that only the destination has, such as a dissent.
@@ -107,8 +109,9 @@ impl PromotionRun<'_> {
     async fn judge_and_copy(
         &self,
         image: &RawManifest,
+        attempt: Attempt,
         journal: &mut Journal,
-    ) -> Result<(Judgement, EarlyTags), PromotionEarlyEnd> {
+    ) -> Result<(Judgement, Option<EarlyTags>), PromotionEarlyEnd> {
         // This runs during the verdict, and a refusal does not wait for it.
         let registry = self.context.registry.with_deadline(self.request.copy_timeout);
         let presence = pin!(copy::find_present_manifests(&registry, self.request.destination(), image));
@@ -126,10 +129,10 @@ impl PromotionRun<'_> {
         journal.append_step("copying", json!({ "from": self.request.image.repository.to_string() }))?;
         Box::pin(self.copy_with_attachments(&mut judgement, &presence.await)).await?;
 
-        let (at_destination, named_tags) =
-            join(self.judge_at_destination(image), self.read_named_tags_early(image)).await;
-        judgement.judged = self.decide_with_version_tags(at_destination?.into(), &judgement.version_tags)?;
-        Ok((judgement, named_tags))
+        let judge = Box::pin(async { Ok(self.judge_at_destination(image).await?) });
+        let (at_destination, early_tags) = self.read_tags_during(judge, image, attempt).await?;
+        judgement.judged = self.decide_with_version_tags(at_destination.into(), &judgement.version_tags)?;
+        Ok((judgement, early_tags))
     }
 
     async fn copy_with_attachments(

@@ -8,6 +8,7 @@
 //! | `judge` | the verdict, and the copy to another repository |
 //! | `other_versions` | notes about further versions with the same images |
 //! | `current_tags`, `newer_release` | the reads that the planner asks for: the images under the tags, and newer releases |
+//! | `early_tags` | begins these reads during the verdict |
 //! | `blocked_image` | an image under a tag that the registry refuses to serve |
 //! | `followed_branch` | notices that the branch of a fetched policy has changed it |
 //! | `progress` | the state that outlasts an attempt, and a change of the policy |
@@ -27,6 +28,7 @@ mod advice;
 mod blocked_image;
 mod copy;
 mod current_tags;
+mod early_tags;
 mod followed_branch;
 mod judge;
 mod marks;
@@ -70,6 +72,7 @@ pub(crate) use request::{PromoteRequest, classify_tags};
 use serde_json::json;
 pub(crate) use taken_version::find_taken_tag;
 
+use self::early_tags::Attempt;
 use self::steps::PlannedPromotion;
 use self::taken_version::ReadVersionTags;
 use self::wait::PromotionWait;
@@ -214,11 +217,13 @@ impl<'a> PromotionRun<'a> {
     async fn attempt_promotion(
         &self,
         image: &RawManifest,
+        attempt: Attempt,
         journal: &mut Journal,
     ) -> Result<PromoteReport, PromotionEarlyEnd> {
-        let (judged, named_tags) = self.judge_release(image, journal).await?;
+        let judge = Box::pin(self.judge_release(image, attempt, journal));
+        let (judged, early_tags) = self.confirm_policy_during(judge, attempt).await?;
         self.check_quorum_of_record(&judged.image.approval, &judged.image.candidate, &judged.image.evidence)?;
-        let tags = Box::pin(self.read_and_plan_tags(&judged.image, named_tags)).await?;
+        let tags = Box::pin(self.read_and_plan_tags(&judged.image, early_tags)).await?;
         let planned = PlannedPromotion::new(judged, tags, journal)?;
         self.confirm_policy().await?;
         let recorded = self.record_release(planned, journal).await?;
@@ -237,14 +242,15 @@ impl<'a> PromotionRun<'a> {
         let PromotionProgress { wait, journal, earlier, .. } = progress;
 
         let mut version_tags = ReadVersionTags::default();
+        let mut attempt = Attempt::First;
         let mut report = loop {
             self.context.registry.forget_missing_referrers_apis();
-            let attempt = async {
+            let steps = async {
                 self.watch_policy().await?;
-                self.attempt_promotion(&image, journal).await
+                self.attempt_promotion(&image, attempt, journal).await
             };
 
-            match Box::pin(attempt).await.map(Box::new) {
+            match Box::pin(steps).await.map(Box::new) {
                 Ok(report) | Err(PromotionEarlyEnd::Reported(report)) => {
                     let mut report = report.merge_earlier_attempt(earlier.take());
                     if self.is_policy_outdated() {
@@ -266,6 +272,7 @@ impl<'a> PromotionRun<'a> {
                 Err(end) => wait.pause_after_end(end).await?,
             }
             self.record_pause();
+            attempt = Attempt::Later;
         };
 
         Box::pin(self.wait_until_served(&image, &mut report, wait)).await;

@@ -16,8 +16,10 @@ use quorate_types::oci::{Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::RequiredQuorum;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::AllowedTargets;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 
+use super::early_tags::Attempt;
 use super::steps::PlannedPromotion;
 use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun, to_changed_policy_error};
 
@@ -69,6 +71,7 @@ impl PromoteArguments {
             expect_old: [].into(),
             allow_rollback: false,
             adopt: self.adopt.clone(),
+            targets: AllowedTargets::NewerReleasesToo,
             wait: None,
             step_timeout: Duration::ZERO,
             copy_timeout: Duration::ZERO,
@@ -100,8 +103,8 @@ pub(crate) async fn preview_promotion(
 
     let journal = &mut Journal::default();
     let steps = async {
-        let (judged, named_tags) = promotion.judge_release_at_source(&image, journal).await?;
-        match Box::pin(promotion.read_and_plan_tags(&judged.image, named_tags)).await {
+        let (judged, early_tags) = promotion.judge_release_at_source(&image, Attempt::Later, journal).await?;
+        match Box::pin(promotion.read_and_plan_tags(&judged.image, early_tags)).await {
             Ok(tags) => Ok(PlannedPromotion::new(judged, tags, journal)?.into_report()),
             Err(error) => Ok(PromoteReport { unfinished: Some(error), ..judged.report }),
         }

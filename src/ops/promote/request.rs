@@ -15,9 +15,9 @@ use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::model::names::suggest_rule_name;
 use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion};
-use quorate_verify::policy::plan::TagMoveOptions;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
+use quorate_verify::policy::plan::{AllowedTargets, TagMoveOptions};
 use quorate_verify::policy::{Approval, Policy, RequiredQuorum, TagKind};
 
 use crate::ops::anchor::ReleaseLogKeys;
@@ -53,6 +53,7 @@ pub(crate) struct PromoteRequest<'a> {
     pub(crate) allow_rollback: bool,
     /// Unapproved images that tags may leave.
     pub(crate) adopt: Vec<AdoptedImage>,
+    pub(crate) targets: AllowedTargets,
     /// How long to wait for missing votes, and for a registry or service that is down.
     pub(crate) wait: Option<Duration>,
     /// The time limit for each step, such as judging the image once, or writing the tags.
@@ -107,6 +108,7 @@ impl PromoteRequest<'_> {
             expected_targets: self.expect_old.clone(),
             allow_rollback: self.allow_rollback,
             adopted: self.adopt.clone(),
+            targets: self.targets,
         }
     }
 

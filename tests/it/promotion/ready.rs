@@ -1,6 +1,6 @@
 //! `promote --ready` carries out the plan of the scheduled job (invariant 44). `checks/status/scheduled_job.rs` tests that plan.
 
-use quorate_bed::Fault;
+use quorate_bed::{CannedResponse, Fault, FaultAction, client};
 use quorate_support::{ProgramOutput, Release, TestEnv};
 
 use super::tagged_project::{TaggedProject, add_candidate, add_late_version, add_release};
@@ -125,6 +125,34 @@ fn a_tag_returns_from_a_withdrawn_release_to_the_newest_release_without_a_mark()
     project.git(&["tag", "v1.3.0", "v1.4.1~"]);
     run_ready(&project, "").exits(0);
     assert_tag(env, "latest", &oldest);
+}
+
+#[test]
+fn a_tag_goes_to_no_release_that_the_plan_has_not_seen() {
+    let project = TaggedProject::start();
+    let env = &project.env;
+    let [_, broken] = ["1.4.1", "1.5.0"].map(|version| add_release(&project, version));
+    env.withdraw(&broken);
+    let earlier_list = client::get(&env.host(), "/v2/acme/app/tags/list", None).unwrap().body;
+
+    // For the run, 1.6.0 gets its version tag between the plan and the promotion.
+    let newer = add_late_version(&project, "1.6.0");
+    env.promote(&newer, &["--tag", "1.6.0"]).exits(0);
+    let list = CannedResponse::status(200).body("application/json", earlier_list);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(list)).path("/tags/list").times(1));
+    run_ready(&project, "").exits(1).notes("which the plan of this run lacks");
+    assert_tag(env, "latest", &broken);
+
+    run_ready(&project, "");
+    assert_tag(env, "latest", &newer);
+}
+
+#[test]
+fn a_failed_read_is_no_idle_run() {
+    let project = TaggedProject::start();
+    add_late_version(&project, "1.0.0");
+    project.env.bed.registry.add_fault(Fault::status(400).path("/manifests/"));
+    assert!(run_ready(&project, "").exits(3).stdout.starts_with("it is not known whether"));
 }
 
 #[test]

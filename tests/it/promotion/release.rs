@@ -4,7 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 
-use quorate_bed::Fault;
+use quorate_bed::image::Image;
+use quorate_bed::{Fault, RegistryOptions, client};
 use quorate_support::waiting::wait_for_message;
 use quorate_support::{ProgramOutput, TestEnv};
 
@@ -141,6 +142,38 @@ fn the_first_step_that_fails_gives_the_exit_code() {
 
     env.bed.registry.clear_faults();
     project.run_job(TAG, RELEASE).exits(0);
+}
+
+#[test]
+fn no_vote_is_signed_for_a_candidate_that_was_not_written() {
+    let project = start_with_quorum_of_one();
+    project.build("v1.4.2", "build");
+    project.env.bed.registry.add_fault(Fault::status(400).method("PUT").path("manifests/git-v1.4.2"));
+
+    project.run_job(TAG, RELEASE).exits(3);
+    assert_eq!(project.env.bed.log.size(), 0);
+}
+
+#[test]
+fn other_tools_find_the_votes_without_the_referrers_api() {
+    let project =
+        TaggedProject::in_env(TestEnv::new(RegistryOptions { referrers: false, ..Default::default() }));
+    let env = &project.env;
+    let images = project.to_release(&project.build("v1.4.2", "build"), "git-v1.4.2").images;
+    let referrers_tag = |image: &Image| image.manifest_digest.replace(':', "-");
+
+    // At first, the vote for one platform fails.
+    let vote_tags = format!("{}.q-", referrers_tag(&images[1]));
+    env.bed.registry.add_fault(Fault::status(400).method("PUT").path(&vote_tags));
+    project.run_job(TAG, RELEASE).exits(3);
+    env.bed.registry.clear_faults();
+    project.run_job(TAG, RELEASE).exits(1).notes("votes");
+
+    for image in &images {
+        let index = client::get_manifest(&env.host(), "acme/app", &referrers_tag(image)).unwrap();
+        let index: serde_json::Value = serde_json::from_slice(&index.body).unwrap();
+        assert_eq!(index["manifests"].as_array().map(Vec::len), Some(1), "{index}");
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! that independent requests overlap.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
@@ -293,14 +294,39 @@ fn attest_in_a_merge_job() {
 #[test]
 fn release() {
     with_meter(|meter| {
-        for (referrers, requests, depth) in [(true, 60, 20), (false, 71, 25)] {
-            let project = TaggedProject::in_env(start_bearer_env(referrers).with_quorum(1));
-            let env = &project.env;
-            project.build("v1.4.2", "build");
+        for (referrers, requests, depth) in [(true, 60, 14), (false, 78, 15)] {
+            let env = start_bearer_env(referrers);
+            if !referrers {
+                // As on GHCR. A bare 404 would need confirmations.
+                env.bed.registry.add_fault(Fault::manifest_unknown().path("/referrers/"));
+            }
+            let project = TaggedProject::in_env(env);
 
-            let job = project
-                .job_command("refs/tags/v1.4.2", "quorate release --digests ../digests --key ../github.key");
-            meter.assert_cost_of(env, job, requests, depth);
+            // The second release also judges the one that `latest` leaves.
+            for (git_tag, requests, depth) in
+                [("v1.4.2", requests, depth), ("v1.4.3", requests + 18, depth + 1)]
+            {
+                let candidate = format!("git-{git_tag}");
+                let build = project.build(git_tag, &candidate);
+                project.env.quorate(&["assemble", &project.env.reference(&candidate)]).exits(0);
+                project.vote(&build, "garnix", &candidate);
+
+                let line = "quorate release --digests ../digests --key ../github.key --wait 1m";
+                let job = project.job_command(&format!("refs/tags/{git_tag}"), line);
+                meter.assert_cost_of(&project.env, job, requests, depth);
+                assert_no_repeated_download(&project.env);
+            }
         }
     });
+}
+
+#[track_caller]
+fn assert_no_repeated_download(env: &TestEnv) {
+    let mut paths = BTreeSet::new();
+    for request in
+        env.bed.registry.requests().iter().filter(|one| one.method == "GET" && one.status == Some(200))
+    {
+        let is_content = ["/manifests/sha256:", "/blobs/"].iter().any(|part| request.path.contains(part));
+        assert!(!is_content || paths.insert(request.path.clone()), "{}", request.path);
+    }
 }

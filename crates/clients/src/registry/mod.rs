@@ -84,7 +84,9 @@ use transport::queues::OwnQueues;
 pub use transport::request::BodySink;
 pub use transport::silence::{SILENT_AFTER, SilentRegistries};
 pub use votes::bundles::{CollectedBundles, SkippedManifest, UnlistedVotes, VoteSearch};
-pub use votes::new_bundles::{BundleAttachment, BundleLocation, annotate_bundle, build_bundle_manifest};
+pub use votes::new_bundles::{
+    BundleAttachment, BundleLocation, UnlistedBundles, annotate_bundle, build_bundle_manifest,
+};
 pub use votes::referrers_tag::referrers_tag_for;
 pub use votes::tagged_artifacts::AttachmentWrite;
 
@@ -146,6 +148,8 @@ pub struct Registry {
     /// Set for commands that write.
     is_patient: bool,
     notes: Option<Arc<notes::NotePrinter>>,
+    /// Set if a later step adds new bundles to the referrers tags.
+    unlisted_bundles: Option<UnlistedBundles>,
 }
 
 struct SharedRegistryState {
@@ -200,6 +204,7 @@ impl Registry {
             request_limit: None,
             is_patient: false,
             notes: None,
+            unlisted_bundles: None,
         }
     }
 

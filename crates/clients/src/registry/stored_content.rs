@@ -151,18 +151,31 @@ impl Registry {
         }
     }
 
-    /// The manifest that `reference` has returned before. A HEAD request checks that the tag of a vote has not moved.
+    /// The manifest that `reference` has returned before. For the tag of a vote, a HEAD request shows the current one.
     async fn confirm_by_sighting(
         &self,
         seen: &SeenContent,
         reference: &Reference,
     ) -> Result<Option<Sighting>, RegistryError> {
         let Some(sighting) = seen.find(&reference.to_string()) else { return Ok(None) };
-        let is_unchanged = match reference.target {
-            TagOrDigest::Digest(_) => true,
-            TagOrDigest::Tag(_) => self.send_manifest_head(reference).await?.1 == Some(sighting.digest),
-        };
-        Ok(is_unchanged.then_some(sighting))
+        if matches!(reference.target, TagOrDigest::Digest(_)) {
+            return Ok(Some(sighting));
+        }
+
+        Ok(match self.send_manifest_head(reference).await? {
+            (_, Some(digest)) if digest == sighting.digest => Some(sighting),
+            (response, Some(digest)) => {
+                response.content_type().map(|kind| Sighting { digest, content_type: Some(kind) })
+            }
+            (_, None) => None,
+        })
+    }
+
+    /// Keeps a manifest that this client is about to write. It is only used once the registry states its digest.
+    pub(super) fn keep_own_manifest(&self, bytes: &[u8]) {
+        if let Some(stored) = self.stored.as_ref().filter(|_| self.seen_content().is_some()) {
+            stored.store.insert(bytes);
+        }
     }
 
     pub(super) async fn store_manifest(&self, reference: &Reference, fetched: &FetchedManifest) {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::{FutureExt as _, try_join, try_join_all};
+use futures_util::future::{FutureExt as _, join, try_join, try_join_all};
 use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, may_have_predicate_type, to_referrer_descriptor};
 use quorate_types::limits::{MAX_ATTESTATION_BYTES, MAX_REFERRERS};
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, media_type};
@@ -87,9 +87,20 @@ impl Registry {
         search: VoteSearch<'_>,
         unlisted: UnlistedVotes<'_>,
     ) -> Result<CollectedBundles, RegistryError> {
+        // With their own types, these futures would exceed the recursion limit of the compiler in some callers.
         match self.snapshot() {
-            Some(snapshot) => Box::pin(snapshot.parsed_votes.read(self, search, unlisted)).await,
-            None => self.search_votes(search, unlisted).await,
+            Some(snapshot) => snapshot.parsed_votes.read(self, search, unlisted).boxed().await,
+            None => self.search_votes(search, unlisted).boxed().await,
+        }
+    }
+
+    /// Fills the download cache with the listed votes, as far as it can. A later search then only reads the lists again.
+    pub async fn read_votes_early(&self, search: VoteSearch<'_>) {
+        let VoteSearch { repository, subject, .. } = search;
+        let lists =
+            join(self.fetch_referrers(repository, subject), self.fetch_referrers_tag(repository, subject));
+        if let (Ok(Referrers::Listed(listed)), _) | (Ok(Referrers::Unsupported), Ok(listed)) = lists.await {
+            let _ = self.fetch_bundles(search, Vec::new(), listed).await;
         }
     }
 

@@ -1,10 +1,12 @@
 //! Attaches bundles to images.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use futures_util::future::{join_all, try_join, try_join_all};
 use jiff::Timestamp;
 use quorate_image::attachment::PREDICATE_TYPE_ANNOTATION;
+use quorate_system::sync::lock;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, annotation, media_type};
 
 use super::bundles::MAX_BUNDLE_BYTES;
@@ -36,7 +38,27 @@ pub enum BundleLocation {
     Tag(Tag),
 }
 
+/// The new bundles that their referrers tags still lack, each with its repository and its subject. Clones share them.
+#[derive(Clone, Default)]
+pub struct UnlistedBundles(Arc<Mutex<Vec<(Repository, Digest, Manifest)>>>);
+
 impl Registry {
+    /// A client whose [`Self::attach_bundle`] leaves the referrers tag to [`Self::list_bundles`]. Only other tools need that
+    /// tag, and its update takes longer than the vote.
+    #[must_use]
+    pub fn with_later_listing(&self, unlisted: &UnlistedBundles) -> Self {
+        Self { unlisted_bundles: Some(unlisted.clone()), ..self.clone() }
+    }
+
+    /// Adds bundles to their referrers tags. Returns a note for each failure.
+    pub async fn list_bundles(&self, unlisted: &UnlistedBundles) -> Vec<String> {
+        let bundles = std::mem::take(&mut *lock(&unlisted.0));
+        let updates = bundles.iter().map(|(repository, subject, manifest)| async move {
+            self.list_for_other_tools(repository, *subject, &[manifest]).await
+        });
+        join_all(updates).await.into_iter().flatten().collect()
+    }
+
     /// Attaches a bundle to `subject`, and checks that it can be found. `has_referrers_api` tells whether the registry
     /// has the referrers API.
     ///
@@ -68,7 +90,12 @@ impl Registry {
         }
 
         let (manifest, written) = self.push_with_vote_tag(slot_tags, &manifest).await?;
-        let note = self.list_for_other_tools(repository, subject.digest, &[&manifest]).await;
+        let note = if let Some(UnlistedBundles(unlisted)) = &self.unlisted_bundles {
+            lock(unlisted).push((repository.clone(), subject.digest, manifest.clone()));
+            None
+        } else {
+            self.list_for_other_tools(repository, subject.digest, &[&manifest]).await
+        };
         Ok(describe_tagged_bundle(&manifest, written, note))
     }
 

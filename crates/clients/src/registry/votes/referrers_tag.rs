@@ -132,6 +132,7 @@ impl Registry {
         let mut delays = RetryPolicy::REGISTRY.delays();
         while let Some(bytes) = add_missing_entries(index.as_ref(), manifests)? {
             let delay = delays.next().ok_or("other clients write to it at the same time")?;
+            self.keep_own_manifest(&bytes);
             let seen = SeenTag::from_read(index.as_ref().map(|index| index.digest));
             let write =
                 TagPutRequest { repository, tag: &tag, seen, media_type: media_type::INDEX, bytes: &bytes };

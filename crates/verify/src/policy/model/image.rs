@@ -205,6 +205,16 @@ impl ImageRule {
         })
     }
 
+    /// The tags that a release of this git ref usually gets. Only its votes decide that.
+    pub fn guess_release_tags(&self, git_ref: &str) -> BTreeSet<Tag> {
+        let version = self.parse_version_of_ref(git_ref);
+        let derive = |rule: &TagRule| {
+            let version = version.as_ref().filter(|version| rule.accepts_version(version));
+            rule.derive_tag(version).filter(|_| rule.build_filter.accepts_ref(Some(git_ref)))
+        };
+        self.tag_rules.iter().filter_map(derive).collect()
+    }
+
     /// How `tag` may move, if checks compare it with the release that it points to.
     pub(crate) fn find_checked_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
         find_tag_role(tag, &[self]).kind_in_checks()

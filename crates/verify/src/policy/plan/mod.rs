@@ -42,6 +42,17 @@ pub struct TagMoveOptions {
     pub allow_rollback: bool,
     /// Unapproved images that tags may leave.
     pub adopted: Vec<AdoptedImage>,
+    pub targets: AllowedTargets,
+}
+
+/// The releases to which a promotion may move a tag.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum AllowedTargets {
+    /// A tag that is absent or names a withdrawn release goes to the newest release.
+    #[default]
+    NewerReleasesToo,
+    /// An earlier plan has chosen the release, and has not seen a newer one (invariant 44).
+    OnlyPromotedRelease,
 }
 
 /// A tag before the promotion.
@@ -137,7 +148,7 @@ pub fn plan_tags(
         match (plan_step_by_rules(approval, current, options), searches.get(&current.tag)) {
             (TagStep::Write(_), None) if is_searched => TagStep::SearchIncomplete,
             (TagStep::Write(tag_move), Some(NewerReleaseResult::NewerRelease(newer))) if is_searched => {
-                plan_move_to_newer_release(current, tag_move, newer)
+                plan_move_to_newer_release(current, tag_move, newer, options.targets)
             }
             (step, _) => step,
         }
@@ -158,16 +169,25 @@ pub fn plan_tags(
 ///
 /// Another tool leaves no mark of a rollback. So if the tag is on an approved release, a person may have taken it from the newer
 /// one. The same holds for the last release before the first vote.
-fn plan_move_to_newer_release(current: &CurrentTag, tag_move: TagMove, newer: &Tag) -> TagStep {
-    let may_be_rolled_back =
-        matches!(current.target, CurrentTagTarget::Release { .. }) || current.previous_version_tag.is_some();
-    if !may_be_rolled_back {
-        return TagStep::WriteNewer(tag_move, newer.clone());
+fn plan_move_to_newer_release(
+    current: &CurrentTag,
+    tag_move: TagMove,
+    newer: &Tag,
+    targets: AllowedTargets,
+) -> TagStep {
+    if matches!(current.target, CurrentTagTarget::Release { .. }) || current.previous_version_tag.is_some() {
+        let detail =
+            format!("`{newer}` is a newer release, and `{}` may have been rolled back from it", current.tag);
+        return TagStep::Refuse(Refusal { reason: Reason::TagBehind, detail });
     }
 
-    let detail =
-        format!("`{newer}` is a newer release, and `{}` may have been rolled back from it", current.tag);
-    TagStep::Refuse(Refusal { reason: Reason::TagBehind, detail })
+    match targets {
+        AllowedTargets::NewerReleasesToo => TagStep::WriteNewer(tag_move, newer.clone()),
+        AllowedTargets::OnlyPromotedRelease => {
+            let detail = format!("`{newer}` is a newer release, which the plan of this run lacks");
+            TagStep::Skip(Refusal { reason: Reason::TagNotNewest, detail })
+        }
+    }
 }
 
 /// The step for a tag if no newer release exists.

@@ -174,3 +174,22 @@ fn a_tag_is_named_after_a_version_or_its_line() {
         assert_eq!(has_whole_version(&parse_tag(tag), &version, &[&rule]), tag == "v1.4.2", "{tag}");
     }
 }
+
+#[test]
+fn a_version_only_gets_the_tags_of_its_own_line() {
+    let rule = parse_rule(
+        "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
+         { name = 'latest', rule = 'newest' }, { name = 'stable-*', rule = 'forward' }, \
+         { name = 'edge', rule = 'forward', refs = ['refs/heads/main'] }]",
+    );
+    let version = ReleaseVersion::parse("1.4.2").unwrap();
+    for (tags, is_given) in [("1.4.2 1.4 latest stable-eu", true), ("1.4.3 1.5 nightly", false)] {
+        for tag in tags.split(' ') {
+            assert_eq!(rule.has_tag_for_version(&parse_tag(tag), &version), is_given, "{tag}");
+        }
+    }
+
+    let guess = |git_ref| Vec::from_iter(rule.guess_release_tags(git_ref));
+    assert_eq!(guess("refs/tags/v1.4.2"), ["1.4", "1.4.2", "latest"].map(parse_tag));
+    assert_eq!(guess("refs/heads/main"), ["edge", "latest"].map(parse_tag));
+}
