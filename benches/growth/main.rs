@@ -58,6 +58,7 @@ fn main() {
     ] {
         print_row(what, sizes, |releases| status::measure_all_releases(releases, images));
     }
+    print_row("idle promote --ready: releases", [20, 200], status::measure_idle_ready);
     print_row("push: MB in one layer", [50, 500], measure_push);
     print_row("verify: images in the policy", [10, 100], measure_large_policy);
     let costs = LazyCell::new(|| [80, 800].map(measure_next_release));

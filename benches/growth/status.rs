@@ -2,7 +2,7 @@
 
 use quorate_bed::client;
 use quorate_bed::image::Image;
-use quorate_support::{TestEnv, timed};
+use quorate_support::{TestEnv, run_git, timed};
 use quorate_types::oci::media_type;
 use serde_json::{Map, Value, json};
 use tokio::runtime::Runtime;
@@ -26,6 +26,26 @@ pub(super) fn measure_all_releases(releases: usize, images: Images) -> Cost {
     measure_runs(&env, &|_| {
         remove_cache(&env);
         ["status", "--all", "-o", "json"].map(str::to_owned).into()
+    })
+}
+
+/// `promote --ready` without a cache, in a repository in which nothing is due.
+pub(super) fn measure_idle_ready(releases: usize) -> Cost {
+    let forge = tempfile::tempdir().unwrap();
+    let git = |arguments: &[&str]| run_git(forge.path(), arguments).trim().to_owned();
+    git(&["init", "--quiet"]);
+    let tag_commit = |number| {
+        git(&["commit", "--quiet", "--allow-empty", "--message=Release"]);
+        git(&["tag", &format!("v1.0.{number}")]);
+        git(&["rev-parse", "HEAD"])
+    };
+
+    let env = start_with_commits((1..=releases).map(tag_commit).collect(), Images::Different);
+    run_git(env.folder(), &["init", "--quiet"]);
+    run_git(env.folder(), &["remote", "add", "origin", forge.path().to_str().unwrap()]);
+    measure_runs(&env, &|_| {
+        remove_cache(&env);
+        ["promote", "--ready"].map(str::to_owned).into()
     })
 }
 
@@ -69,8 +89,12 @@ fn remove_cache(env: &TestEnv) {
     let _ = std::fs::remove_dir_all(env.path(".cache"));
 }
 
-/// Each release has two platforms, four votes, a version tag and a candidate tag. The last one has `latest`.
 fn start_with_releases(count: usize, images: Images) -> TestEnv {
+    start_with_commits((1..=count).map(|number| format!("c{number:06}{:033}", 0)).collect(), images)
+}
+
+/// Each release has two platforms, four votes, a version tag and a candidate tag. The last one has `latest`.
+fn start_with_commits(commits: Vec<String>, images: Images) -> TestEnv {
     let env = TestEnv::start();
     let systems = [SYSTEMS[0], SYSTEMS[1]].map(|name| name.parse().unwrap());
     let mut voters = Voters::new(&env.repository(), 2);
@@ -78,16 +102,16 @@ fn start_with_releases(count: usize, images: Images) -> TestEnv {
 
     let runtime = Runtime::new().unwrap();
     let registry = registry_client();
-    for number in 1..=u32::try_from(count).unwrap() {
+    for (number, commit) in (1..).zip(commits) {
         voters.git_ref = Some(format!("refs/tags/v1.0.{number}"));
-        voters.commit = format!("c{number:06}{:033}", 0);
+        voters.commit = commit;
         let shared_content = (!matches!(images, Images::Different)).then_some(0);
         let registry = registry.with_memory_share(1);
         let digest = runtime.block_on(voters.release_image(&registry, &systems, number, 1, shared_content));
 
         let index = client::get_manifest(&env.host(), "acme/app", &digest.to_string()).unwrap().body;
         let index = if matches!(images, Images::SameIndex) { remove_annotations(&index) } else { index };
-        for tag in [format!("1.0.{number}"), format!("git-c{number:06}"), "latest".to_owned()] {
+        for tag in [format!("1.0.{number}"), format!("git-{:.7}", voters.commit), "latest".to_owned()] {
             put_index(&env, &tag, &index);
         }
     }

@@ -28,8 +28,8 @@ use quorate_support::peers::clients::{ASSEMBLERS, ImageLocation, RegistryTool};
 use quorate_support::peers::{Peer, Peers};
 use releases::{measure_promotions, measure_pushes, measure_release_tables, measure_votes};
 use table::{FiguresBySetting, Row, Table};
-use whole_release::{PushedImages, measure_whole_release};
-use workload::{Figures, NetworkSetting, Workload};
+use whole_release::{PolicyPlace, PushedImages, ReleaseSteps, measure_whole_release};
+use workload::{Figures, NetworkSetting, ReferrersApi, Workload};
 
 /// The settings of each measurement: on loopback, and as over a network.
 pub(crate) const SETTINGS: [NetworkSetting; 2] =
@@ -60,6 +60,8 @@ fn main() {
     let mut text = format!("{}\n", bench.describe_machine());
     println!("{text}");
     bench.whole_release();
+    bench.merge_job(ReferrersApi::Present, "with");
+    bench.merge_job(ReferrersApi::Absent, "without");
     bench.assemble(2);
     bench.assemble(8);
     bench.push();
@@ -203,24 +205,52 @@ impl Bench {
         if !self.is_selected("release") {
             return;
         }
-        let ours = self
-            .measure_each_workload(|workload| measure_whole_release(workload, PushedImages::prepare_quorate));
-        let fetching = self.measure_each_workload(|workload| {
-            measure_whole_release(workload, PushedImages::prepare_quorate_in_checkout)
-        });
-        let programs = self.peers.path_of(Peer::Oras).zip(self.peers.path_of(Peer::Cosign));
-        let theirs = programs.map(|(oras, cosign)| {
-            self.measure_each_workload(|workload| {
-                measure_whole_release(workload, |pushed| pushed.prepare_peers(oras, cosign))
-            })
-        });
-
+        let api = ReferrersApi::Present;
         let rows = vec![
-            ("quorate".to_owned(), Some(ours)),
-            ("quorate, fetching the policy".to_owned(), Some(fetching)),
-            ("oras and cosign".to_owned(), theirs),
+            ("quorate".to_owned(), Some(self.measure_release(api, PushedImages::prepare_quorate))),
+            (
+                "quorate, fetching the policy".to_owned(),
+                Some(self.measure_release(api, PushedImages::prepare_quorate_in_checkout)),
+            ),
+            self.measure_release_of_peers(api, PushedImages::prepare_peers),
         ];
         self.print_table("a whole release: assemble, 2 platforms × 2 votes, 3 tags, verify", rows);
+    }
+
+    fn merge_job(&mut self, api: ReferrersApi, with_or_without: &str) {
+        if !self.is_selected(&format!("merge-job-{with_or_without}-api")) {
+            return;
+        }
+        let release = |policy| Some(self.measure_release(api, |pushed| pushed.prepare_release(policy)));
+        let rows = vec![
+            ("quorate release".to_owned(), release(PolicyPlace::File)),
+            ("quorate release, fetching the policy".to_owned(), release(PolicyPlace::Remote)),
+            (
+                "quorate assemble, attest and promote".to_owned(),
+                Some(self.measure_release(api, PushedImages::prepare_three_commands)),
+            ),
+            self.measure_release_of_peers(api, PushedImages::prepare_merge_job_of_peers),
+        ];
+        self.print_table(&format!("a merge job and verify, {with_or_without} the referrers API"), rows);
+    }
+
+    fn measure_release(
+        &self,
+        api: ReferrersApi,
+        prepare: impl Fn(&PushedImages) -> ReleaseSteps,
+    ) -> FiguresBySetting {
+        self.measure_each_workload(|workload| measure_whole_release(workload, api, &prepare))
+    }
+
+    fn measure_release_of_peers(
+        &self,
+        api: ReferrersApi,
+        prepare: fn(&PushedImages, &Path, &Path) -> ReleaseSteps,
+    ) -> Row {
+        let programs = self.peers.path_of(Peer::Oras).zip(self.peers.path_of(Peer::Cosign));
+        let figures =
+            programs.map(|(oras, cosign)| self.measure_release(api, |pushed| prepare(pushed, oras, cosign)));
+        ("oras and cosign".to_owned(), figures)
     }
 
     fn assemble(&mut self, count: usize) {

@@ -9,7 +9,7 @@ use quorate_support::peers::{Peer, Peers};
 
 use crate::sample::{Releases, Sample};
 use crate::table::Row;
-use crate::workload::{Figures, Workload};
+use crate::workload::{Figures, ReferrersApi, Workload};
 use crate::{BUILDERS, SETTINGS};
 
 /// The name of each row, with the figures of one run.
@@ -33,7 +33,7 @@ pub(crate) fn measure_release_tables(
 ) -> Vec<Vec<Row>> {
     let runs = workloads.each_ref().map(|workload| {
         let measure_run = |_| {
-            let run = ReleaseRun { workload: workload.start_another(), peers, releases };
+            let run = ReleaseRun { workload: workload.start_another(ReferrersApi::Present), peers, releases };
             tables.iter().map(|measure| measure(&run)).collect::<Vec<_>>()
         };
         (0..workload.run_count()).map(measure_run).collect::<Vec<_>>()
@@ -67,7 +67,7 @@ pub(crate) fn measure_pushes(run: &ReleaseRun<'_>) -> NamedFigures {
         ),
     ];
     if let (Some(first), Some(second)) = (&first.image_json, &second.image_json) {
-        let workload = workload.start_another();
+        let workload = workload.start_another(ReferrersApi::Present);
         rows.push(("quorate, image JSON: first push", measure_push(&workload, "first", first, 0, &[])));
         rows.push((
             "quorate, image JSON: one layer changed",
@@ -75,7 +75,7 @@ pub(crate) fn measure_pushes(run: &ReleaseRun<'_>) -> NamedFigures {
         ));
     }
     if let Some(program) = run.peers.path_of(Peer::Skopeo) {
-        let workload = workload.start_another();
+        let workload = workload.start_another(ReferrersApi::Present);
         let skopeo = workload.client(Peer::Skopeo, program);
         let push = |sample: &Sample, number| {
             workload.measure_once(skopeo.push_command(&sample.archive, &image_name(&workload, number)))

@@ -12,14 +12,24 @@ use quorate_support::peers::services::cosign_command;
 use quorate_support::run_git;
 
 use crate::BUILDERS;
-use crate::workload::{Figures, Workload};
+use crate::workload::{Figures, ReferrersApi, Workload};
 
 const TAGS: [&str; 3] = ["1.0.0", "1.0", "latest"];
 const BUILD_OPTIONS: [&str; 4] = ["--commit", COMMIT, "--sequence", "1"];
+const DIGESTS: &str = "--digests=../digests";
+const FIRST_KEY: &str = "--key=../github.key";
+const MERGE_JOB_RULES: &str = "agree = 'image'\ntag = [{ name = '{version}', rule = 'immutable' }, \
+    { name = '{major}.{minor}', rule = 'newest' }, { name = 'latest', rule = 'newest' }]";
 
-/// The commands of a release. The index and the votes only need the pushed images, so they are written at the same time.
-/// Then the tags are written while the votes are verified.
-type ReleaseSteps = [Vec<Command>; 2];
+/// The steps of a release. The commands of a step run at the same time.
+pub(crate) type ReleaseSteps = Vec<Vec<Command>>;
+
+/// Where the commands of a merge job find their policy.
+#[derive(Clone, Copy)]
+pub(crate) enum PolicyPlace {
+    File,
+    Remote,
+}
 
 /// A new registry, to which the build jobs have pushed the image of each platform.
 pub(crate) struct PushedImages {
@@ -34,10 +44,11 @@ pub(crate) struct PushedImages {
 /// Measures the commands of a release. What `prepare` runs itself is not measured.
 pub(crate) fn measure_whole_release(
     workload: &Workload,
+    api: ReferrersApi,
     prepare: impl Fn(&PushedImages) -> ReleaseSteps,
 ) -> Figures {
     let measure_run = |_| {
-        let pushed = PushedImages::push_to(workload.start_another());
+        let pushed = PushedImages::push_to(workload.start_another(api));
         let figures = pushed.workload.measure_steps(&prepare(&pushed));
         for tag in TAGS {
             assert!(pushed.workload.has_written(tag), "the release lacks the tag {tag}");
@@ -98,6 +109,69 @@ impl PushedImages {
         project.path("checkout")
     }
 
+    /// The merge job of the first builder with `quorate release`, and then the check.
+    pub(crate) fn prepare_release(&self, policy: PolicyPlace) -> ReleaseSteps {
+        self.prepare_merge_job(policy, &[&["release", &self.candidate, DIGESTS, FIRST_KEY]])
+    }
+
+    pub(crate) fn prepare_three_commands(&self) -> ReleaseSteps {
+        let candidate = &self.candidate;
+        let commands: [&[&str]; 3] = [
+            &["assemble", candidate, DIGESTS],
+            &["attest", candidate, DIGESTS, FIRST_KEY],
+            &["promote", candidate],
+        ];
+        self.prepare_merge_job(PolicyPlace::File, &commands)
+    }
+
+    /// The second builder has voted before the job begins, and the check runs on another machine.
+    fn prepare_merge_job(&self, policy: PolicyPlace, job: &[&[&str]]) -> ReleaseSteps {
+        let project = &self.workload.project;
+        let text = fs::read_to_string(project.path("quorate.toml")).unwrap();
+        let rules = text.lines().map(|line| if line.starts_with("tag = ") { MERGE_JOB_RULES } else { line });
+        fs::write(project.path("quorate.toml"), rules.collect::<Vec<_>>().join("\n")).unwrap();
+        let checkout = self.check_out_policy();
+        run_git(&checkout, &["tag", "v1.0.0"]);
+
+        let prepare = |arguments: &[&str], machine: &str| {
+            let mut command = project.command(arguments);
+            command.current_dir(&checkout).env("NO_PROXY", "127.0.0.1");
+            command.env("XDG_CACHE_HOME", project.path(&format!("cache-{machine}")));
+            command.env("QUORATE_REF", "refs/tags/v1.0.0");
+            if matches!(policy, PolicyPlace::Remote) {
+                command.env_remove("QUORATE_POLICY").env("QUORATE_FETCH_POLICY", "true");
+            }
+            command
+        };
+
+        fs::create_dir(project.path("digests")).unwrap();
+        for (image, (architecture, _)) in self.images.iter().zip(ARCHITECTURES) {
+            fs::write(project.path(&format!("digests/{architecture}")), image.split_once('@').unwrap().1)
+                .unwrap();
+            let digest = format!("{DIGESTS}/{architecture}");
+            self.workload
+                .time_command(&prepare(&["attest", image, &digest, "--key=../garnix.key"], "builder"));
+        }
+
+        let verify = prepare(&["verify", &format!("{}:{}", project.repository(), TAGS[0])], "deploy");
+        job.iter()
+            .map(|arguments| prepare(arguments, "job"))
+            .chain([verify])
+            .map(|command| vec![command])
+            .collect()
+    }
+
+    /// The steps of [`Self::prepare_three_commands`] with the other tools.
+    pub(crate) fn prepare_merge_job_of_peers(&self, oras: &Path, cosign: &Path) -> ReleaseSteps {
+        let [assemble, first_votes, second_votes, tags, verify] = self.list_peer_commands(oras, cosign);
+        for vote in &second_votes {
+            self.workload.time_command(vote);
+        }
+        vec![assemble, first_votes, tags, verify]
+    }
+
+    /// The index and the votes only need the pushed images, so they are written at the same time. Then the tags are written
+    /// while the votes are verified.
     fn list_quorate_commands(&self, vote_options: &[&str], verify_options: &[&str]) -> ReleaseSteps {
         let project = &self.workload.project;
         let mut build = vec![project.command(&["assemble", &self.candidate])];
@@ -112,7 +186,7 @@ impl PushedImages {
 
         let promote = project.command(&["promote", &self.candidate, "--tag", &TAGS.join(",")]);
         let verify = project.command(&[&["verify", &self.candidate], verify_options].concat());
-        let mut steps = [build, vec![promote, verify]];
+        let mut steps = vec![build, vec![promote, verify]];
 
         // Each command may run on another machine.
         for (number, command) in steps.iter_mut().flatten().enumerate() {
@@ -121,19 +195,29 @@ impl PushedImages {
         steps
     }
 
-    /// oras is the fastest other tool in the tables for an index and for tags. Only cosign signs and verifies.
+    /// The steps of [`Self::list_quorate_commands`] with the other tools.
     pub(crate) fn prepare_peers(&self, oras: &Path, cosign: &Path) -> ReleaseSteps {
+        let [assemble, first_votes, second_votes, tags, verify] = self.list_peer_commands(oras, cosign);
+        let build = [assemble, first_votes, second_votes].into_iter().flatten();
+        vec![build.collect(), tags.into_iter().chain(verify).collect()]
+    }
+
+    /// The commands for the index, the votes of each builder, the tags and the check. oras is the fastest other tool in the
+    /// tables for an index and for tags. Only cosign signs and verifies.
+    fn list_peer_commands(&self, oras: &Path, cosign: &Path) -> [Vec<Command>; 5] {
         let oras = self.workload.client(Peer::Oras, oras);
         let sources: Vec<_> = self.workload.sources(self.images.len()).collect();
         let sources: Vec<_> = sources.iter().map(|(platform, source)| (*platform, &**source)).collect();
         self.write_signing_config(cosign);
 
-        let mut build = oras.assemble_commands(&self.candidate, &sources);
-        build.extend(BUILDERS.into_iter().flat_map(|builder| self.prepare_cosign_votes(cosign, builder)));
-
-        let mut release = oras.tag_commands(&self.candidate, &TAGS);
-        release.extend(self.workload.cosign_verify_commands(cosign, &self.images));
-        [build, release]
+        let [first_votes, second_votes] = BUILDERS.map(|builder| self.prepare_cosign_votes(cosign, builder));
+        [
+            oras.assemble_commands(&self.candidate, &sources),
+            first_votes,
+            second_votes,
+            oras.tag_commands(&self.candidate, &TAGS),
+            self.workload.cosign_verify_commands(cosign, &self.images),
+        ]
     }
 
     /// cosign gets the log and the timestamp authority that `quorate` uses.

@@ -10,7 +10,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use quorate_bed::image::{Image, minimal_elf};
-use quorate_bed::{Auth, Registry, RegistryOptions, client, round_trip_depth};
+use quorate_bed::{Auth, Fault, Registry, RegistryOptions, client, round_trip_depth};
 use quorate_support::peers::clients::RegistryTool;
 use quorate_support::peers::project::{
     ARCHITECTURES, BuiltImage, COMMIT, PeerProject, REPOSITORY, combined_output,
@@ -54,6 +54,13 @@ pub(crate) struct NetworkSetting {
     pub(crate) runs: usize,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ReferrersApi {
+    Present,
+    /// The registry returns `MANIFEST_UNKNOWN`, as GHCR does.
+    Absent,
+}
+
 /// A registry with an image of each platform, and a release of two of them that has its votes.
 pub(crate) struct Workload {
     setting: NetworkSetting,
@@ -78,7 +85,7 @@ pub(crate) struct TargetRegistry {
 
 impl Workload {
     pub(crate) fn start(setting: NetworkSetting) -> Self {
-        let mut workload = Self::start_empty(setting);
+        let mut workload = Self::start_empty(setting, ReferrersApi::Present);
         workload.registry.set_latency(Duration::ZERO);
         workload.push_platform_images();
         workload.publish_release();
@@ -88,8 +95,9 @@ impl Workload {
     }
 
     /// Without images. With TLS, through a proxy that leads `r1234.registry.example` to port 1234 of this machine.
-    fn start_empty(setting: NetworkSetting) -> Self {
+    fn start_empty(setting: NetworkSetting, api: ReferrersApi) -> Self {
         let options = RegistryOptions {
+            referrers: api == ReferrersApi::Present,
             latency: Duration::from_millis(setting.latency),
             auth: Auth::Bearer {
                 user: "ci".to_owned(),
@@ -100,6 +108,9 @@ impl Workload {
             ..RegistryOptions::default()
         };
         let registry = Registry::start(options.clone());
+        if api == ReferrersApi::Absent {
+            registry.add_fault(Fault::manifest_unknown().path("/referrers/"));
+        }
         let (host, authority) = address_and_certificate(&registry, setting);
         let mut project = PeerProject::new(&host);
         project.allow_any_version();
@@ -130,8 +141,8 @@ impl Workload {
     }
 
     /// A workload with the same setting, an empty registry, and clients without caches.
-    pub(crate) fn start_another(&self) -> Self {
-        Self::start_empty(self.setting)
+    pub(crate) fn start_another(&self, api: ReferrersApi) -> Self {
+        Self::start_empty(self.setting, api)
     }
 
     /// Starts another registry. The clients trust it and are logged in, until the next one starts.
@@ -175,7 +186,7 @@ impl Workload {
 
     /// A workload with the same setting, whose registry has a release of two platforms for each version.
     pub(crate) fn start_with_releases(&self, versions: &[String]) -> Self {
-        let workload = self.start_another();
+        let workload = self.start_another(ReferrersApi::Present);
         let project = &workload.project;
         workload.registry.set_latency(Duration::ZERO);
 
