@@ -13,7 +13,6 @@ use crate::json::json_types;
 use crate::rebuild::RebuildStatus;
 use crate::style::{format_count, join_with_conjunction};
 
-const ARTIFACT_TYPE: &str = "application/vnd.quorate.builder-report.v1+json";
 const STATUS_ANNOTATION: &str = "dev.quorate.report.status";
 const REASON_ANNOTATION: &str = "dev.quorate.report.reason";
 const TIME_ANNOTATION: &str = "dev.quorate.report.time";
@@ -103,7 +102,7 @@ impl BuilderReport {
             Some((TIME_ANNOTATION, format!("{:.0}", self.time))),
         ];
         let annotations = annotations.into_iter().flatten().map(|(name, value)| (name.to_owned(), value));
-        Manifest::new_annotated_artifact(ARTIFACT_TYPE, annotations.collect()).ok()
+        Manifest::new_annotated_artifact(annotations.collect()).ok()
     }
 
     /// `None` unless the manifest has a known status and a time. The reason of a later version is left out.
@@ -232,12 +231,23 @@ mod tests {
     }
 
     #[test]
+    fn a_report_has_a_type_that_gitlab_accepts_and_that_of_0_16_is_read_too() {
+        let report = BuilderReport { progress: UNSIGNED, time: at_minute(7) };
+        let written = String::from_utf8(report.to_manifest().unwrap().bytes().to_vec()).unwrap();
+        let own_type = r#""artifactType":"application/vnd.oci.empty.v1+json""#;
+        assert!(written.contains(own_type), "{written}");
+
+        let former_type = r#""artifactType":"application/vnd.quorate.builder-report.v1+json""#;
+        assert_eq!(BuilderReport::parse(written.replace(own_type, former_type).into()), Some(report));
+    }
+
+    #[test]
     fn no_text_of_a_forged_report_is_kept() {
         let parse = |status: &str, reason: &str, time: &str| {
             let annotations =
                 [(STATUS_ANNOTATION, status), (REASON_ANNOTATION, reason), (TIME_ANNOTATION, time)];
             let annotations = annotations.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-            let manifest = Manifest::new_annotated_artifact(ARTIFACT_TYPE, annotations).unwrap();
+            let manifest = Manifest::new_annotated_artifact(annotations).unwrap();
             BuilderReport::parse(manifest.bytes().to_vec()).map(|report| report.progress)
         };
 

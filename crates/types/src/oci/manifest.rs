@@ -205,13 +205,12 @@ impl Manifest {
     }
 
     /// Creates the manifest of an artifact that only has annotations, and is not attached to another manifest.
-    pub fn new_annotated_artifact(
-        artifact_type: &str,
-        annotations: BTreeMap<String, String>,
-    ) -> Result<Self, ManifestError> {
+    ///
+    /// It has the empty type, because GitLab.com refuses each type that it does not know.
+    pub fn new_annotated_artifact(annotations: BTreeMap<String, String>) -> Result<Self, ManifestError> {
         // Some registries refuse a manifest without layers.
         let empty = Descriptor::from_content(media_type::EMPTY, b"{}");
-        Self::build_artifact(artifact_type, vec![empty], None, annotations)
+        Self::build_artifact(media_type::EMPTY, vec![empty], None, annotations)
     }
 
     fn build_artifact(

@@ -10,7 +10,6 @@ use super::moves::CurrentTagTarget;
 use crate::policy::requested_quorum::find_higher_quorum_of_verify;
 use crate::policy::{Approval, ImageUnderCheck, Policy};
 
-const ARTIFACT_TYPE: &str = "application/vnd.quorate.rollback-mark.v1+json";
 const IMAGES_ANNOTATION: &str = "dev.quorate.rollback.images";
 const TAGS_ANNOTATION: &str = "dev.quorate.rollback.tags";
 /// The values of [`TAGS_ANNOTATION`] that are no list. No tag has these characters.
@@ -62,7 +61,7 @@ impl PlatformImages {
         };
         let annotations =
             [(IMAGES_ANNOTATION.to_owned(), self.to_list()), (TAGS_ANNOTATION.to_owned(), tags)];
-        Manifest::new_annotated_artifact(ARTIFACT_TYPE, BTreeMap::from(annotations)).ok()
+        Manifest::new_annotated_artifact(BTreeMap::from(annotations)).ok()
     }
 
     /// `None` unless the manifest is a mark for these images.
@@ -171,7 +170,9 @@ mod tests {
         let images = images(&["amd64", "arm64"]);
         assert_eq!(images.to_mark_tag().unwrap().as_str(), TAG);
         assert_eq!(images.parse_mark(STORED.to_vec()), Some(only(&["qa", "staging"])));
-        assert_eq!(images.to_mark(&only(&["qa", "staging"])).unwrap().bytes(), STORED);
+
+        let with_empty_type = str::from_utf8(STORED).unwrap().replace("quorate.rollback-mark", "oci.empty");
+        assert_eq!(images.to_mark(&only(&["qa", "staging"])).unwrap().bytes(), with_empty_type.as_bytes());
     }
 
     #[test]
