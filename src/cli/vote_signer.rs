@@ -1,5 +1,6 @@
 //! The key or identity with which `attest` and `rebuild` vote, and the services that confirm its signatures.
 
+use futures_util::future::join_all;
 use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::Registry;
 use quorate_clients::sigstore::signer::KeySource;
@@ -79,6 +80,19 @@ impl VoteSignerOptions<'_> {
 impl VoteSigner {
     pub(super) fn to_signing_context<'a>(&'a self, client: &'a ServiceClient) -> SigningContext<'a> {
         SigningContext { method: &self.method, services: &self.services, client, trust: &self.trust }
+    }
+
+    /// Otherwise, a firewall or a wrong address would only show at the next release. Nothing is signed.
+    pub(super) async fn warn_of_silent_services(&self, registry: &Registry, session: &CommandSession) {
+        let SigningServices { fulcio, logs, tsas } = &self.services;
+        let authority = fulcio.iter().filter(|_| self.method.public_key().is_none());
+        let urls = authority.chain(logs.iter().map(|log| &log.url)).chain(tsas);
+
+        let answers = join_all(urls.map(|url| ServiceClient::check_answers(registry.http(), url))).await;
+        for error in answers.into_iter().filter_map(Result::err) {
+            let cause = error.to_string_with_causes();
+            session.warn(&format!("this builder cannot vote until a signing service answers: {cause}"));
+        }
     }
 
     /// Why the policy will not count the votes, if `--transparency` is too weak for it.

@@ -56,7 +56,7 @@ async fn read_reports(
         Some(MissingVote { builder: builder.clone(), platform: row.platform.clone(), report })
     });
     let votes = join_all(reads.collect::<Vec<_>>()).await.into_iter().flatten().collect();
-    BuilderReports { votes, read_at: clock::now() }
+    BuilderReports { votes, read_at: clock::now(), is_early: false }
 }
 
 /// A read has failed, so it is not known whether the builder has reported.

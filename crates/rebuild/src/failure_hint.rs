@@ -6,12 +6,15 @@ use quorate_system::files;
 
 use crate::build_log::{find_missing_program, find_script_failure};
 
+const FOREIGN_PROGRAM: (&[&str], &str) = (
+    &["exec format error"],
+    "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`), or build only this machine's `--platform`",
+);
+/// Nix refuses a step for a system that is neither its own nor, in a store of `rebuild`, that of the image.
+const FOREIGN_SYSTEM_ERRORS: &[&str] = &["is required to build", "required system"];
 /// Parts of messages in lower case, and the hint for their cause. The first match applies.
 const CAUSES: [(&[&str], &str); 3] = [
-    (
-        &["exec format error"],
-        "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`), or build only this machine's `--platform`",
-    ),
+    FOREIGN_PROGRAM,
     (
         &["e: version '", "breaks: world[", "no match for argument"],
         "the mirror no longer has this version of the package: install from a snapshot, or in a base image of the project",
@@ -22,9 +25,10 @@ const CAUSES: [(&[&str], &str); 3] = [
     ),
 ];
 /// Parts of Nix's messages in lower case, and the hint for their cause.
-const NIX_CAUSES: [(&[&str], &str); 7] = [
+const NIX_CAUSES: [(&[&str], &str); 8] = [
+    FOREIGN_PROGRAM,
     (
-        &["is required to build", "required system", "exec format error"],
+        FOREIGN_SYSTEM_ERRORS,
         "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`) and add the system to `extra-platforms` in nix.conf, or build only this machine's `--platform`",
     ),
     (
@@ -60,6 +64,26 @@ const NETWORK_ERRORS: [&str; 9] = [
     "failed to fetch",
     "bad address",
 ];
+/// How Nix, curl, git, apt and container tools report a download that has failed.
+const DOWNLOAD_ERRORS: [&str; 11] = [
+    "unable to download",
+    "cannot download",
+    "curl: (",
+    "could not resolve host",
+    "unable to access 'http",
+    "failed to fetch",
+    "temporary failure resolving",
+    "dial tcp",
+    "failed to do request",
+    "source metadata",
+    "initializing source",
+];
+/// How BuildKit and buildah name the pull of a base image.
+const BASE_IMAGE_STEPS: [&str; 3] = ["source metadata", "initializing source", "pull access denied"];
+const DENIALS: [&str; 5] =
+    ["unauthorized", "forbidden", "denied", "insufficient_scope", "authentication required"];
+const PULL_LOGIN_HINT: &str = "the registry has denied a base image. If its name is right, pass a login that can only read it with \
+    `--pull-login FILE`, which `skopeo login --authfile FILE HOST` writes";
 const MISSING_FILE_ERRORS: [&str; 2] = ["not found", "no such file"];
 const SECRET_MOUNTS: [&str; 3] = ["type=secret", "/run/secrets/", "no secret with id"];
 const MISSING_VARIABLE_ERRORS: [&str; 2] = ["not set", "unbound variable"];
@@ -71,11 +95,23 @@ fn mentions_any(log: &[String], parts: &[&str]) -> bool {
     log.iter().map(|line| line.to_lowercase()).any(|line| parts.iter().any(|part| line.contains(part)))
 }
 
+pub fn lacks_emulator(log: &[String]) -> bool {
+    mentions_any(log, FOREIGN_PROGRAM.0) || mentions_any(log, FOREIGN_SYSTEM_ERRORS)
+}
+
+pub fn has_failed_download(log: &[String]) -> bool {
+    mentions_any(log, &DOWNLOAD_ERRORS)
+}
+
 /// The hint of the build script itself, or the hint for a known message.
 pub(crate) fn find_hint_in_log(log: &[String]) -> Option<&str> {
     let last_hint = log.last().and_then(|line| line.strip_prefix("hint: "));
     let of_script = last_hint.or_else(|| find_script_failure(log).map(|(_, hint)| hint));
-    of_script.or_else(|| CAUSES.iter().find(|(parts, _)| mentions_any(log, parts)).map(|(_, hint)| *hint))
+    let is_denied_pull = |line| mentions_any(line, &BASE_IMAGE_STEPS) && mentions_any(line, &DENIALS);
+
+    of_script
+        .or_else(|| CAUSES.iter().find(|(parts, _)| mentions_any(log, parts)).map(|(_, hint)| *hint))
+        .or_else(|| log.chunks(1).any(is_denied_pull).then_some(PULL_LOGIN_HINT))
 }
 
 /// The hint for a known message of Nix.
@@ -158,8 +194,23 @@ mod tests {
             ("#6 2.1 E: Version '7.88.1-10' for 'curl' was not found", "snapshot"),
             ("error: failed to calculate checksum of ref a::b: \"/app\": not found", "a stage"),
             ("hint: install buildkitd", "install buildkitd"),
+            (
+                "error: failed to resolve source metadata for r.example/base:1: 401 Unauthorized",
+                "--pull-login",
+            ),
+            (
+                "Error: initializing source docker://r.example/base:1: requested access is denied",
+                "--pull-login",
+            ),
         ] {
             assert!(find_hint_in_log(&[line.to_owned()]).unwrap().contains(advice), "{line}");
+        }
+
+        for line in [
+            "failed to resolve source metadata for r.example/base:1: not found",
+            "sh: ./a: Permission denied",
+        ] {
+            assert_eq!(find_hint_in_log(&[line.to_owned()]), None, "{line}");
         }
 
         let offline = ["Temporary failure resolving 'deb.debian.org'".to_owned()];

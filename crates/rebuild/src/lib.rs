@@ -18,6 +18,7 @@
 //! removal            removes such folders
 //! log_writer         writes the log of a build, up to a limit
 //! build_log          the lines that explain a failed build
+//! failure_hint       its cause, and the next step
 //! state              results, failures and notifications of earlier runs
 //! unwritable         the errors for a full or read-only folder
 //! work_list          the jobs that the signing half passes to the building half
@@ -32,7 +33,7 @@ mod build_log;
 mod checkout;
 pub mod committed_files;
 pub mod disk_space;
-mod failure_hint;
+pub mod failure_hint;
 mod git;
 pub mod id_mapping;
 pub mod job;

@@ -39,8 +39,11 @@ pub enum SourceCheck {
     Passed(SourceProof),
     /// Why the source counts as unsigned.
     Unsigned(String),
-    /// Why the commit is on no allowed branch.
-    OffBranch(String),
+    /// The commit is on no allowed branch.
+    OffBranch {
+        problem: String,
+        is_signed_git_tag: bool,
+    },
 }
 
 /// What a source has passed. A check that the owner does not require has no value.
@@ -100,7 +103,9 @@ impl SourceRequirements {
         };
         Ok(match found {
             Ok(branch) => SourceCheck::Passed(SourceProof { signer, branch: Some(branch) }),
-            Err(problem) => SourceCheck::OffBranch(problem),
+            Err(problem) => {
+                SourceCheck::OffBranch { problem, is_signed_git_tag: signer.is_some() && git_ref.is_tag() }
+            }
         })
     }
 }

@@ -5,8 +5,9 @@ use std::fs::{DirBuilder, File, TryLockError};
 use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
@@ -18,6 +19,7 @@ use crate::unwritable_path_error;
 
 const STATE_VERSION: u32 = 1;
 const STATE_FILE_NAME: &str = "state.json";
+const MAX_PAUSE: Duration = Duration::from_hours(24);
 
 /// The content of `state.json`.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -90,15 +92,11 @@ impl BuildRecord {
         self.results.push((result.config_digest, result.nar_hash));
     }
 
-    /// Notes a failure. The build is tried again in the next run, after 1 hour, after 6 hours, and then every day.
-    pub fn add_failure(&mut self, error: &Error, now: Timestamp) {
+    /// Notes a failure. The build is tried again in the next round, and each further pause is twice as long.
+    pub fn add_failure(&mut self, error: &Error, now: Timestamp, round: Duration) {
         let count = self.failure.as_ref().map_or(1, |last| last.count.saturating_add(1));
-        let pause = SignedDuration::from_hours(match count {
-            1 => 0,
-            2 => 1,
-            3 => 6,
-            _ => 24,
-        });
+        let rounds = if count == 1 { 0 } else { 2_u32.saturating_pow(count.saturating_sub(1)) };
+        let pause = round.saturating_mul(rounds).min(MAX_PAUSE);
 
         self.failure = Some(BuildFailure {
             count,
@@ -176,11 +174,12 @@ mod tests {
     #[test]
     fn a_failed_build_is_retried_after_growing_pauses() {
         let mut record = BuildRecord::default();
-        let hours = [(); 5].map(|()| {
-            record.add_failure(&Error::undecided("failed"), Timestamp::UNIX_EPOCH);
-            record.failure.as_ref().unwrap().retry_at.as_second() / 3_600
+        let minutes = [(); 40].map(|()| {
+            record.add_failure(&Error::undecided("failed"), Timestamp::UNIX_EPOCH, Duration::from_mins(10));
+            record.failure.as_ref().unwrap().retry_at.as_second() / 60
         });
-        assert_eq!(hours, [0, 1, 6, 24, 24]);
+        assert_eq!(minutes[..10], [0, 20, 40, 80, 160, 320, 640, 1_280, 1_440, 1_440]);
+        assert_eq!(minutes[39], 1_440);
     }
 
     #[test]

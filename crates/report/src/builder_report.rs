@@ -15,6 +15,7 @@ use crate::style::{format_count, join_with_conjunction};
 
 const STATUS_ANNOTATION: &str = "dev.quorate.report.status";
 const REASON_ANNOTATION: &str = "dev.quorate.report.reason";
+const CAUSE_ANNOTATION: &str = "dev.quorate.report.cause";
 const TIME_ANNOTATION: &str = "dev.quorate.report.time";
 const BUILDING: &str = "building";
 
@@ -35,6 +36,15 @@ pub enum BuilderProgress {
     Building,
     /// The status of a row of `rebuild`, and the reason for which a vote does not count there.
     Ended(RebuildStatus, Option<Reason>),
+    /// The status `failed`, with a known cause.
+    Failed(FailureCause),
+}
+
+/// A cause of a failed build that the builder's log has shown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailureCause {
+    MissingEmulator,
+    Download,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,6 +68,8 @@ pub struct MissingVote {
 pub struct BuilderReports {
     pub votes: Vec<MissingVote>,
     pub read_at: Timestamp,
+    /// Whether a wait has only just begun, so that a healthy builder may not have had its round.
+    pub is_early: bool,
 }
 
 json_types! {
@@ -67,6 +79,8 @@ json_types! {
         /// `building`, or a status of `rebuild`. It is null if the builder has not reported.
         status: Option<&'static str>,
         reason: Option<&'static str> as Reason,
+        /// With the status `failed`: `emulator-missing` or `download-failed`, if the builder knows the cause.
+        cause: Option<&'static str> as AddedLater,
         /// The time of the last change.
         time: Option<String> as DateTime,
     }
@@ -81,16 +95,56 @@ impl ReportSubject<'_> {
     }
 }
 
+impl FailureCause {
+    const ALL: [Self; 2] = [Self::MissingEmulator, Self::Download];
+
+    fn code(self) -> &'static str {
+        match self {
+            Self::MissingEmulator => "emulator-missing",
+            Self::Download => "download-failed",
+        }
+    }
+}
+
 impl BuilderProgress {
     fn code(self) -> &'static str {
         match self {
             Self::Building => BUILDING,
             Self::Ended(status, _) => status.code(),
+            Self::Failed(_) => RebuildStatus::Failed.code(),
         }
     }
 
     fn reason(self) -> Option<Reason> {
         if let Self::Ended(_, reason) = self { reason } else { None }
+    }
+
+    fn cause(self) -> Option<&'static str> {
+        if let Self::Failed(cause) = self { Some(cause.code()) } else { None }
+    }
+
+    /// It advises no step, because a forged report must not lead a maintainer to weaken a check.
+    fn explain(self) -> &'static str {
+        use RebuildStatus as Status;
+
+        match self {
+            Self::Building => "it is still at work",
+            Self::Failed(FailureCause::MissingEmulator) => "its machine lacks an emulator for the platform",
+            Self::Failed(FailureCause::Download) => "a download of its build has failed, and it tries again",
+            Self::Ended(status, _) => match status {
+                Status::Unsigned => "no key that it trusts has signed the git tag or commit",
+                Status::OffBranch => "the commit is on no allowed branch",
+                Status::Differs | Status::Dissented => "it has built another image",
+                Status::Unstable => "two of its builds differ",
+                Status::Contradiction => "git or its policy contradicts another builder's vote",
+                Status::Waiting | Status::Rejected => "its policy does not count a vote",
+                Status::Invalid => "its policy or its options do not allow the vote",
+                Status::Withdrawn => "its policy withdraws the image",
+                Status::Voted | Status::Already => "its vote has not been found",
+                Status::Unbuilt | Status::Built => "its build awaits another of its runs",
+                Status::Failed => "its build or a service has failed, and it tries again",
+            },
+        }
     }
 }
 
@@ -99,21 +153,27 @@ impl BuilderReport {
         let annotations = [
             Some((STATUS_ANNOTATION, self.progress.code().to_owned())),
             self.progress.reason().map(|reason| (REASON_ANNOTATION, reason.code().to_owned())),
+            self.progress.cause().map(|cause| (CAUSE_ANNOTATION, cause.to_owned())),
             Some((TIME_ANNOTATION, format!("{:.0}", self.time))),
         ];
         let annotations = annotations.into_iter().flatten().map(|(name, value)| (name.to_owned(), value));
         Manifest::new_annotated_artifact(annotations.collect()).ok()
     }
 
-    /// `None` unless the manifest has a known status and a time. The reason of a later version is left out.
+    /// `None` unless the manifest has a known status and a time. The reason or cause of a later version is left out.
     pub fn parse(manifest: Vec<u8>) -> Option<Self> {
         let annotations = Manifest::parse(manifest).ok()?.annotations;
         let stated_reason = annotations.get(REASON_ANNOTATION).map(String::as_str);
         let reason = Reason::ALL.iter().copied().find(|reason| Some(reason.code()) == stated_reason);
+        let stated_cause = annotations.get(CAUSE_ANNOTATION).map(String::as_str);
+        let cause = FailureCause::ALL.into_iter().find(|cause| Some(cause.code()) == stated_cause);
 
         let progress = match annotations.get(STATUS_ANNOTATION)?.as_str() {
             BUILDING => BuilderProgress::Building,
-            code => BuilderProgress::Ended(RebuildStatus::from_code(code)?, reason),
+            code => match (RebuildStatus::from_code(code)?, cause) {
+                (RebuildStatus::Failed, Some(cause)) => BuilderProgress::Failed(cause),
+                (status, _) => BuilderProgress::Ended(status, reason),
+            },
         };
         Some(Self { progress, time: annotations.get(TIME_ANNOTATION)?.parse().ok()? })
     }
@@ -122,25 +182,44 @@ impl BuilderReport {
 impl BuilderReports {
     /// One line for each builder and its progress, and one for all builders without a report.
     pub fn describe(&self) -> Vec<String> {
+        self.describe_reports().into_iter().map(|(line, _)| line).chain(self.describe_silence()).collect()
+    }
+
+    /// Each report with its meaning, for an error. A CI job may show nothing else.
+    pub(crate) fn explain(&self) -> impl Iterator<Item = String> {
+        self.describe_reports().into_iter().map(|(line, progress)| format!("{line}: {}", progress.explain()))
+    }
+
+    fn group_by_builder(&self) -> BTreeMap<&str, Vec<&MissingVote>> {
         let mut by_builder: BTreeMap<&str, Vec<&MissingVote>> = BTreeMap::new();
         for vote in &self.votes {
             by_builder.entry(&vote.builder).or_default().push(vote);
         }
-
-        // A builder builds one platform after another, so one report shows that it runs.
-        let silent = by_builder.iter().filter(|(_, votes)| votes.iter().all(|vote| vote.report.is_none()));
-        let silent: Vec<String> = silent.map(|(builder, _)| (*builder).to_owned()).collect();
-        let silence = (!silent.is_empty()).then(|| {
-            let verbs = if silent.len() == 1 { "has not reported: it" } else { "have not reported: they" };
-            let names = join_with_conjunction(&silent, "and");
-            format!("{names} {verbs} may be stopped, too old for the policy, or not listed")
-        });
-
-        let reports = by_builder.iter().flat_map(|(builder, votes)| self.describe_builder(builder, votes));
-        reports.chain(silence).collect()
+        by_builder
     }
 
-    fn describe_builder(&self, builder: &str, votes: &[&MissingVote]) -> Vec<String> {
+    fn describe_silence(&self) -> Option<String> {
+        // A builder builds one platform after another, so one report shows that it runs.
+        let mut silent = self.group_by_builder();
+        silent.retain(|_, votes| votes.iter().all(|vote| vote.report.is_none()));
+        let silent: Vec<String> = silent.into_keys().map(str::to_owned).collect();
+
+        let (verb, subject) = if silent.len() == 1 { ("has", "it") } else { ("have", "they") };
+        let end = if self.is_early {
+            " yet".to_owned()
+        } else {
+            format!(": {subject} may be stopped, too old for the policy, or not listed")
+        };
+        (!silent.is_empty())
+            .then(|| format!("{} {verb} not reported{end}", join_with_conjunction(&silent, "and")))
+    }
+
+    fn describe_reports(&self) -> Vec<(String, BuilderProgress)> {
+        let by_builder = self.group_by_builder();
+        by_builder.iter().flat_map(|(builder, votes)| self.describe_builder(builder, votes)).collect()
+    }
+
+    fn describe_builder(&self, builder: &str, votes: &[&MissingVote]) -> Vec<(String, BuilderProgress)> {
         let mut groups: Vec<(BuilderReport, Vec<String>)> = Vec::new();
         for (report, platform) in
             votes.iter().filter_map(|vote| Some((vote.report?, vote.platform.to_string())))
@@ -155,7 +234,8 @@ impl BuilderReports {
         }
 
         let describe = |(BuilderReport { progress, time }, platforms): (BuilderReport, Vec<String>)| {
-            let reason = progress.reason().map_or_default(|reason| format!(" after `{reason}`"));
+            let reason = progress.reason().map(Reason::code).or(progress.cause());
+            let reason = reason.map_or_default(|reason| format!(" after `{reason}`"));
             let is_about_all = platforms.len() == votes.len();
             let place = if is_about_all {
                 String::new()
@@ -163,7 +243,8 @@ impl BuilderReports {
                 format!(" for {}", join_with_conjunction(&platforms, "and"))
             };
             let age = self.format_age(time);
-            format!("{builder} reports `{}`{reason}{place}, {age} ago (not verified)", progress.code())
+            let status = progress.code();
+            (format!("{builder} reports `{status}`{reason}{place}, {age} ago (not verified)"), progress)
         };
         groups.into_iter().map(describe).collect()
     }
@@ -189,6 +270,7 @@ impl BuilderReports {
             platform,
             status: report.map(|report| report.progress.code()),
             reason: report.and_then(|report| report.progress.reason()).map(Reason::code),
+            cause: report.and_then(|report| report.progress.cause()),
             time: report.map(|report| report.time.to_string()),
         });
         entries.collect()
@@ -212,7 +294,7 @@ mod tests {
                 platform: platform.parse().unwrap(),
                 report: report.map(|(progress, minute)| BuilderReport { progress, time: at_minute(minute) }),
             });
-        BuilderReports { votes: votes.collect(), read_at: at_minute(minute) }
+        BuilderReports { votes: votes.collect(), read_at: at_minute(minute), is_early: false }
     }
 
     #[test]
@@ -222,7 +304,9 @@ mod tests {
             .into_iter()
             .flat_map(|(status, _)| reasons().map(move |reason| BuilderProgress::Ended(status, reason)));
 
-        for progress in ended.chain([BuilderProgress::Building]) {
+        for progress in
+            ended.chain(FailureCause::ALL.map(BuilderProgress::Failed)).chain([BuilderProgress::Building])
+        {
             let report = BuilderReport { progress, time: at_minute(7) };
             let manifest = report.to_manifest().unwrap();
             assert!(manifest.subject.is_none() && manifest.bytes().len() < 1024);
@@ -278,6 +362,13 @@ mod tests {
             describe([None, None], 0),
             ["basement has not reported: it may be stopped, too old for the policy, or not listed"]
         );
+    }
+
+    #[test]
+    fn a_builder_is_only_called_stopped_after_the_start_of_a_wait() {
+        let early = BuilderReports { is_early: true, ..to_reports([None, None], 0) };
+        assert_eq!(early.describe(), ["basement has not reported yet"]);
+        assert!(to_reports([None, None], 30).describe_changes(&early)[0].contains("may be stopped"));
     }
 
     #[test]

@@ -17,7 +17,7 @@ use quorate_verify::policy::rejected_votes::RejectedVote;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::builder_report::{BuilderProgress, ReportSubject};
+use crate::builder_report::{BuilderProgress, FailureCause, ReportSubject};
 use crate::causes::{CauseJson, describe_causes, list_causes};
 use crate::json::{json_types, to_json_value};
 use crate::markdown::escape_markdown;
@@ -141,6 +141,8 @@ json_types! {
         #[serde(skip)]
         reason: Option<Reason>,
         #[serde(skip)]
+        failure_cause: Option<FailureCause>,
+        #[serde(skip)]
         lacks_space: bool,
         /// The last lines of the log of a failed build.
         log: Vec<String>,
@@ -178,7 +180,11 @@ impl RebuildRow {
     ) -> Option<(Tag, BuilderProgress)> {
         let (commit, git_ref) = (self.commit.as_ref()?, self.git_ref.as_deref()?);
         let subject = ReportSubject { repository, manifest: self.manifest?, commit, git_ref, builder };
-        Some((subject.to_tag()?, BuilderProgress::Ended(self.status, self.reason)))
+        let progress = match (self.status, self.failure_cause) {
+            (RebuildStatus::Failed, Some(cause)) => BuilderProgress::Failed(cause),
+            (status, _) => BuilderProgress::Ended(status, self.reason),
+        };
+        Some((subject.to_tag()?, progress))
     }
 
     pub fn new(
@@ -199,6 +205,7 @@ impl RebuildRow {
             groups: Vec::new(),
             manifest: None,
             reason: None,
+            failure_cause: None,
             lacks_space: false,
             log: Vec::new(),
             signer: None,
@@ -294,8 +301,9 @@ impl RebuildRow {
         Self { manifest: Some(manifest), ..self }
     }
 
-    pub fn with_log(self, log: Vec<String>) -> Self {
-        Self { log, ..self }
+    /// Sets the end of the log of a failed build, and the cause that it shows.
+    pub fn with_log(self, log: Vec<String>, failure_cause: Option<FailureCause>) -> Self {
+        Self { failure_cause, log, ..self }
     }
 
     pub fn with_files(self, files: impl IntoIterator<Item = PathBuf>) -> Self {

@@ -11,7 +11,6 @@ mod source;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use clap::Args;
@@ -56,10 +55,13 @@ use super::value_parsers::{flatten_lists, parse_image_name};
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::ops::attest::{VoteContext, VoteRequest, sign_new_votes};
 use crate::ops::rebuild::{
-    FetchedMirrors, KeptBuilds, RebuildRun, SignVoteCallback, VoterSettings, WorkingRequest,
-    uncounted_vote_error,
+    FetchedMirrors, KeptBuilds, RebuildRun, RegistryFindings, SignVoteCallback, VoterSettings,
+    WorkingRequest, uncounted_vote_error,
 };
 use crate::ops::sign::slot_for_builder;
+
+/// The time between two runs that a timer or a scheduled job starts is not known.
+const USUAL_ROUND: Duration = Duration::from_mins(10);
 
 /// Be a second builder: build each release again, and vote
 ///
@@ -162,7 +164,8 @@ pub(super) struct RebuildArgs {
 struct ServiceMemory {
     /// Whether an earlier round has begun to look for work.
     has_searched: bool,
-    is_upload_checked: AtomicBool,
+    has_checked_services: bool,
+    findings: RegistryFindings,
     known_manifests: Option<ContentStore>,
     /// The digest of the last fetched policy.
     policy: Option<Digest>,
@@ -304,7 +307,11 @@ impl RebuildArgs {
 
         let is_signing = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
         let key = if is_signing {
-            self.load_signer(policy, registry, session).await?.method.public_key().cloned()
+            let signer = self.load_signer(policy, registry, session).await?;
+            if self.service.every.is_some() && !std::mem::replace(&mut memory.has_checked_services, true) {
+                Box::pin(signer.warn_of_silent_services(registry, session)).await;
+            }
+            signer.method.public_key().cloned()
         } else {
             None
         };
@@ -352,7 +359,8 @@ impl RebuildArgs {
             dry_run: self.dry_run,
             // A service only retries in its first round.
             retry: self.retry && !memory.has_searched,
-            is_upload_checked: &memory.is_upload_checked,
+            round: self.service.every.unwrap_or(USUAL_ROUND),
+            findings: &memory.findings,
             messages: &PrintableLines(session),
             format_request: &|image, request| format_working_request(image, request, session),
         };
@@ -478,10 +486,12 @@ impl RebuildArgs {
         };
 
         found.ok_or_else(|| {
-            Error::invalid_request(format!("the policy has no builder {what}")).hint_policy_change(
+            let error = Error::invalid_request(format!("the policy has no builder {what}")).hint_policy_change(
                 "to try the build, run `quorate rebuild --check` in a checkout. The project adds a builder with \
                  `quorate policy add-builder NAME --operator NAME --public-key FILE`",
-            )
+            );
+            // A new service waits until the project has added its key.
+            if self.policy_source().is_some() { error.into_awaitable() } else { error }
         })
     }
 
@@ -494,6 +504,7 @@ impl RebuildArgs {
         Ok(VoterSettings {
             name: name.clone(),
             key,
+            can_start_builds: self.sign_only.is_none() || self.work.is_some(),
             slot: slot.cloned().map_or_else(|| slot_for_builder(name), Ok)?,
             votes_to: self.votes_to.clone(),
             sequence: self.sequence,

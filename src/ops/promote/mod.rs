@@ -260,6 +260,7 @@ impl<'a> PromotionRun<'a> {
 
                     self.note_taken_version(&mut report.verdict, &mut version_tags).await;
                     Box::pin(self.add_builder_reports(&mut report)).await;
+                    report.builder_reports.is_early = wait.is_early();
                     if wait.pause_after_report(&report).await {
                         *earlier = Some(report);
                     } else if let Err(end) = self.confirm_refusal(&report).await {

@@ -28,6 +28,8 @@ const MIN_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(15);
 /// A tag that stays behind a newer release for this long is not about to be moved by a parallel job.
 const TAG_BEHIND_FAILS_AFTER: Duration = Duration::from_secs(30);
+/// A builder with the usual interval has had three rounds in this time.
+const SILENCE_IS_UNUSUAL_AFTER: Duration = Duration::from_mins(30);
 
 /// The time that a promotion may wait. Without `--wait`, it is over from the start.
 pub(super) struct PromotionWait<'a> {
@@ -57,6 +59,11 @@ impl<'a> PromotionWait<'a> {
             interrupt,
             messages,
         }
+    }
+
+    /// Whether this is a wait in which a healthy builder may not have reported yet.
+    pub(super) fn is_early(&self) -> bool {
+        !self.limit.is_zero() && self.start.elapsed() < SILENCE_IS_UNUSUAL_AFTER
     }
 
     /// Pauses if more votes can approve the release, or if its failure can pass. Returns whether another attempt follows.

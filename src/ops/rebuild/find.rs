@@ -421,8 +421,10 @@ impl RebuildRun<'_> {
         }
         let Some(manifest) = find_platform_manifest(policy, candidate, system) else { return Vec::new() };
 
+        let key = self.voter.key.clone().filter(|_| self.voter.can_start_builds).map(Into::into);
         let checkout = RefToRebuild {
             builder: &self.voter.name,
+            key: key.as_ref(),
             source: project.source_uri.as_deref(),
             git_ref: &git_ref.name,
             commit: &git_ref.commit,

@@ -19,7 +19,6 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU8;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 pub(crate) use disk_space::KeptBuilds;
@@ -38,6 +37,7 @@ use quorate_system::messages::Messages;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::policy::{AgreementLevel, Glob};
+pub(crate) use reports::RegistryFindings;
 pub(crate) use since::TagTimeLimit;
 pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
 
@@ -45,6 +45,9 @@ use quorate_judge::context::JudgingContext;
 
 const OFF_BRANCH_HINT: &str = "ask the project who pushed it. For a backport, first protect its branch on the forge, and then \
     name all branches, as in `--on-branch 'main,release/*'`. `quorate explain source-off-branch` has more";
+/// Without a signature, the branch is the only check, and anyone who can push would get the vote.
+const SIGNED_GIT_TAG_HINT: &str = "the git tag has a valid signature. If that is enough for you, use `--on-branch any`. Or protect the \
+    branch on the forge, and name all branches, as in `--on-branch 'main,release/*'`";
 
 /// An image repository and the git repository that it is built from.
 pub(crate) struct RebuildProject {
@@ -187,8 +190,9 @@ pub(crate) struct RebuildRun<'a> {
     pub(crate) dry_run: bool,
     /// Whether to forget all earlier results and failures, and to replace votes that lack a proof.
     pub(crate) retry: bool,
-    /// Whether a round of this process has found out if the registry takes this builder's votes.
-    pub(crate) is_upload_checked: &'a AtomicBool,
+    /// The time between two runs.
+    pub(crate) round: Duration,
+    pub(crate) findings: &'a RegistryFindings,
     pub(crate) messages: &'a dyn Messages,
     pub(crate) format_request: FormatRequestCallback<'a>,
 }
@@ -323,8 +327,9 @@ impl RebuildRun<'_> {
         RebuildTask::Report(match self.source_requirements.check_job(project.to_source(mirror), &job).await {
             Ok(SourceCheck::Passed(proof)) => return RebuildTask::Run((job, proof)),
             Ok(SourceCheck::Unsigned(detail)) => row.with_status(RebuildStatus::Unsigned, detail),
-            Ok(SourceCheck::OffBranch(detail)) => {
-                row.with_status(RebuildStatus::OffBranch, detail).with_hint(OFF_BRANCH_HINT.to_owned())
+            Ok(SourceCheck::OffBranch { problem, is_signed_git_tag }) => {
+                let hint = if is_signed_git_tag { SIGNED_GIT_TAG_HINT } else { OFF_BRANCH_HINT };
+                row.with_status(RebuildStatus::OffBranch, problem).with_hint(hint.to_owned())
             }
             Err(error) => row.with_error(&error),
         })

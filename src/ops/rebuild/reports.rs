@@ -1,7 +1,7 @@
 //! Tells the project how far each vote has come (invariant 58), and the builder's owner whether the registry takes votes.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::stream::{self, StreamExt as _};
 use quorate_rebuild::job::RebuildJob;
@@ -14,6 +14,13 @@ use quorate_types::oci::{Repository, Tag};
 use super::{CheckedTask, RebuildProject, RebuildRun, RebuildTask, new_job_row};
 
 const MAX_CONCURRENT_REPORTS: usize = 8;
+
+/// What the rounds of this process have found out about the registry, so that a service prints it once.
+#[derive(Default)]
+pub(crate) struct RegistryFindings {
+    is_upload_checked: AtomicBool,
+    is_refused_report_known: AtomicBool,
+}
 
 impl RebuildRun<'_> {
     /// Reports the images that get no build. That comes first, because the builds can take hours.
@@ -54,12 +61,19 @@ impl RebuildRun<'_> {
 
         let Some(manifest) = (BuilderReport { progress, time: clock::now() }).to_manifest() else { return };
         // A registry with immutable tags refuses each change.
-        let _ = registry.store_builder_report(place, tag, &manifest).await;
+        if let Err(error) = registry.store_builder_report(place, tag, &manifest).await
+            && !error.is_outage()
+            && !self.findings.is_refused_report_known.swap(true, Ordering::Relaxed)
+        {
+            self.messages.warn(&format!(
+                "the registry refuses a report, so the project may not see why a vote is missing: {error}"
+            ));
+        }
     }
 
     /// A row for each repository that denies this builder's uploads. Otherwise, that would only show at the next release.
     pub(super) async fn list_upload_denials(&self, rows: &[RebuildRow]) -> Vec<RebuildRow> {
-        if self.is_upload_checked.swap(true, Ordering::Relaxed)
+        if self.findings.is_upload_checked.swap(true, Ordering::Relaxed)
             || !self.stores_votes()
             || rows.iter().any(|row| row.status == RebuildStatus::Voted)
         {
@@ -79,7 +93,7 @@ impl RebuildRun<'_> {
                     );
                 }
                 // An outage shows nothing about the login.
-                Err(_) => self.is_upload_checked.store(false, Ordering::Relaxed),
+                Err(_) => self.findings.is_upload_checked.store(false, Ordering::Relaxed),
             }
         }
         denials

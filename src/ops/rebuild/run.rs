@@ -1,5 +1,6 @@
 //! Builds one job, and builds it again if the result differs.
 
+use quorate_rebuild::failure_hint::{has_failed_download, lacks_emulator};
 use quorate_rebuild::job::{RebuildJob, ResultRefScope};
 use quorate_rebuild::job_folder::JobFolder;
 use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
@@ -8,6 +9,7 @@ use quorate_rebuild::output::BuildFolder;
 use quorate_rebuild::removal::warn_if_not_removed;
 use quorate_rebuild::sandbox::BuildConditions;
 use quorate_rebuild::state::{BuildRecord, RebuildState, StateFolder};
+use quorate_report::builder_report::FailureCause;
 use quorate_report::rebuild::{MISSING_SPACE_FINDING, RebuildRow, RebuildStatus};
 use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
@@ -75,7 +77,12 @@ impl RebuildRun<'_> {
             Some(last) if self.machine.is_some() && !last.is_complete() => last.last_log_lines(),
             _ => Vec::new(),
         };
-        row.with_error(error).with_log(lines).with_files(last.map(|last| last.log_path()))
+        let cause = if lacks_emulator(&lines) {
+            Some(FailureCause::MissingEmulator)
+        } else {
+            has_failed_download(&lines).then_some(FailureCause::Download)
+        };
+        row.with_error(error).with_log(lines, cause).with_files(last.map(|last| last.log_path()))
     }
 
     async fn build_compare_and_vote(
@@ -297,7 +304,7 @@ impl RebuildRun<'_> {
         }
         let result = built.inspect_err(|error| {
             if error.kind() != ErrorKind::Request {
-                record.add_failure(error, clock::now());
+                record.add_failure(error, clock::now(), self.round);
             }
         })?;
 

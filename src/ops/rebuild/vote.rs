@@ -38,6 +38,9 @@ pub(crate) struct VoterSettings {
     pub(crate) name: String,
     /// `None` for a keyless builder, and in the building half.
     pub(crate) key: Option<PublicKey>,
+    /// `false` for a signing half without a work list. Its building half does not know the key, and so does not see that
+    /// only another key has voted.
+    pub(crate) can_start_builds: bool,
     pub(crate) slot: Slot,
     /// The repository for the votes, if it is not the repository of the image.
     pub(crate) votes_to: Option<Repository>,

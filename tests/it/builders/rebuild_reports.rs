@@ -106,7 +106,7 @@ fn a_waiting_job_prints_each_change_once() {
     let lines = BufReader::new(job.stderr.take().unwrap()).lines().map(Result::unwrap);
     let mut lines = lines.filter(|line| line.starts_with("basement "));
 
-    assert!(lines.next().unwrap().starts_with(UNREPORTED));
+    assert!(lines.next().unwrap().ends_with(" have not reported yet"));
     project.rebuild(&OFF_BRANCH).exits(1);
     assert!(lines.next().unwrap().starts_with("basement reports `source-off-branch`"));
     project.rebuild(&[]).exits(0);
@@ -122,7 +122,9 @@ fn a_forged_report_only_changes_its_own_line() {
         let run = promote(&project, &commit, &[]).exits(1);
         let (own, others): (Vec<_>, Vec<_>) =
             run.stdout.lines().partition(|line| line.starts_with("basement "));
-        (own.concat(), others.join("\n") + &run.stderr)
+        // The error ends with the report.
+        let (error, _) = run.stderr.split_once("hint: basement reports").unwrap_or((&run.stderr, ""));
+        (own.concat(), others.join("\n") + error)
     };
     project.rebuild(&OFF_BRANCH).exits(1);
     let path = take_requests(&project).pop().unwrap().path;
@@ -171,4 +173,44 @@ fn a_report_stops_no_clean_up() {
     let status = project.env.quorate(&["status", "--all", "-o", "json"]).exits(0);
     assert_eq!(status.json()["complete"], true, "{}", status.stdout);
     assert!(!status.stdout.contains(".report"));
+}
+
+#[test]
+fn the_error_and_the_annotation_explain_the_report() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    let read_annotation = || {
+        let mut job = project.env.command(&["promote", &project.candidate(&commit)]);
+        let run =
+            ProgramOutput::from_command(job.env_remove("QUORATE_CI").env("GITHUB_ACTIONS", "true")).exits(1);
+        let log = format!("{}{}", run.stdout, run.stderr);
+        let annotation = log.lines().find(|line| line.starts_with("::error")).unwrap();
+        annotation.rsplit("%0A").next().unwrap().to_owned()
+    };
+
+    let refusal = project.rebuild(&OFF_BRANCH).exits(1);
+    assert!(!refusal.stderr.contains("--on-branch any"), "{}", refusal.stderr);
+    assert!(read_annotation().ends_with("ago (not verified): the commit is on no allowed branch"));
+
+    for (message, start, end) in [
+        ("Exec format error", "`failed` after `emulator-missing`", "lacks an emulator for the platform"),
+        ("unable to download", "`failed` after `download-failed`", "has failed, and it tries again"),
+        ("no compiler", "`failed`, ", "its build or a service has failed, and it tries again"),
+    ] {
+        project.env.write("hook", format!("echo 'error: {message}' >&2; exit 1"));
+        project.rebuild(&["--retry"]).exits(3);
+        let line = read_annotation();
+        assert!(line.starts_with(&format!("basement reports {start}")) && line.ends_with(end), "{line}");
+    }
+}
+
+#[test]
+fn a_refused_report_is_one_warning() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    project.env.bed.registry.add_fault(Fault::status(400).method("PUT").path(".report"));
+
+    let run = project.rebuild(&[]).exits(0);
+    assert_eq!((count_writes(&project), run.stderr.matches("refuses a report").count()), (2, 1));
+    assert!(project.is_approved(&commit));
 }

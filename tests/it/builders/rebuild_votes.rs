@@ -61,6 +61,38 @@ warning: the policy has revoked this builder's key (key-compromised): use a new 
 }
 
 #[test]
+fn a_new_key_builds_and_votes_once_so_that_the_old_key_can_be_revoked() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    project.rebuild(&[]).exits(0);
+    project.env.quorate(&["key", "generate", "new.key"]).exits(0);
+    project.env.edit_policy(
+        "key = \"basement.key.pub\"",
+        "keys = [{ key = 'basement.key.pub' }, { key = 'new.key.pub' }]",
+    );
+    let with_new_key = |more: &[&str]| {
+        let options = [&["--key", "new.key"], more].concat();
+        first_build_detail(&ProgramOutput::from_command(&mut project.rebuild_command_without_key(&options)))
+    };
+    assert_eq!(first_build_detail(&project.rebuild(&[]).exits(0)), "voted before");
+    assert_eq!(with_new_key(&["--sign-only", "builds"]), "voted before");
+    assert_eq!(with_new_key(&["--sign-only", "builds", "--work", "work.json"]), "waiting for `--build-only`");
+
+    project.env.write("hook", "cp ~/other.tar \"$RESULT\"");
+    project.env.bed.registry.clear_requests();
+    assert!(with_new_key(&["--record-dissent"]).ends_with("this builder has voted for the image before"));
+    assert!(project.list_stored_manifests().is_empty());
+
+    project.env.write("hook", "");
+    for expected in ["identical, voted", "voted before"] {
+        assert_eq!(with_new_key(&["--retry"]), expected);
+    }
+    project.env.edit_policy("'basement.key.pub'", "'basement.key.pub', revoked = 'compromised'");
+    assert!(project.is_approved(&commit));
+    assert_eq!(first_build_detail(&project.rebuild(&[]).exits(0)), "voted before");
+}
+
+#[test]
 fn an_expired_vote_is_renewed_once_with_a_new_build() {
     let project = new_project();
     let commit = publish_and_vote(&project, "v1.0.0");

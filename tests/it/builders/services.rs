@@ -82,6 +82,49 @@ fn a_failure_before_the_report_only_ends_a_service_if_it_is_a_wrong_setting() {
 }
 
 #[test]
+fn a_new_service_waits_for_the_policy_and_for_its_key() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    let source = quorate_support::SOURCE;
+    let mut command =
+        project.rebuild_command(&[&project.env.repository(), "--source", source, "--package", "app"]);
+    command.env_remove("QUORATE_POLICY").env_remove("QUORATE_BUILDER");
+    let mut service = RunningService::start(command);
+    service.repeats("the source has no `quorate.toml`");
+
+    let policy = project.env.read_policy();
+    project.env.quorate(&["key", "generate", "other.key"]).exits(0);
+    project.push_policy(&policy.replace("basement.key.pub", "other.key.pub"));
+    service.repeats("no builder with this key");
+
+    project.push_policy(&policy);
+    service.repeats("1 earlier");
+    service.stop();
+    assert!(project.is_approved(&commit));
+}
+
+#[test]
+fn a_service_warns_once_of_a_signing_service_that_does_not_answer() {
+    let project = new_project();
+    let count_warnings = || {
+        let mut service = RunningService::start(project.rebuild_command(&[]));
+        let (mut rounds, mut warnings) = (0, 0);
+        while rounds < 2 {
+            let line = service.messages.next().unwrap().unwrap();
+            rounds += usize::from(line.starts_with("nothing to build"));
+            warnings += usize::from(line.contains("until a signing service answers"));
+        }
+        service.stop();
+        warnings
+    };
+
+    assert_eq!(count_warnings(), 0);
+    project.env.bed.log.add_fault(Fault::status(503));
+    assert_eq!(count_warnings(), 1);
+    assert!(project.env.bed.log.requests().iter().all(|request| request.method == "GET"));
+}
+
+#[test]
 fn an_error_about_one_release_ends_no_service() {
     let project = new_project();
     publish_and_vote(&project, "v1.0.0");

@@ -191,6 +191,20 @@ impl ServiceClient {
         self.send_with_retries(RequestUrl::Public(url), limit, request).await.map_err(|failure| failure.error)
     }
 
+    /// Checks with a GET that a service can be reached. A status such as 404 or 405 is an answer too.
+    ///
+    /// # Errors
+    /// When there is no connection, no answer within ten seconds, or an error of the server.
+    pub async fn check_answers(http: &HttpClient, url: &Url) -> Result<(), Error> {
+        let service = Self::with_client(http).with_few_retries();
+        service.restart_time_limit(Duration::from_secs(10));
+        let request = |client: &Client| client.get(url.clone());
+        match service.send_with_retries(RequestUrl::Public(url), MAX_RESPONSE_BYTES, request).await {
+            Ok(_) | Err(ServiceFailure { kind: ServiceFailureKind::TooLarge, .. }) => Ok(()),
+            Err(failure) => Err(failure.error),
+        }
+    }
+
     /// GETs JSON, with a bearer token if one is given; tries again as [`post`](Self::post) does.
     ///
     /// # Errors

@@ -7,6 +7,7 @@ use std::path::Path;
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::nix::Installable;
+use quorate_types::oci::NixSystem;
 use quorate_types::printed_command::quote_for_shell;
 use tokio::process::Command;
 
@@ -35,6 +36,7 @@ pub(super) struct FlakeBuild<'a> {
     written: &'a Installable,
     installable: Installable,
     folder: &'a BuildFolder,
+    system: NixSystem,
     may_build_remotely: bool,
     /// The settings of the git that Nix runs.
     git_settings: Vec<(String, String)>,
@@ -52,7 +54,15 @@ impl<'a> FlakeBuild<'a> {
         let installable = written.for_system(order.system);
         // In a build that is compared with another build of this machine, a remote builder would return its stored output.
         let may_build_remotely = order.job.is_some() && order.attempt != BuildAttempt::Second;
-        let build = Self { store, written, installable, folder, may_build_remotely, git_settings };
+        let build = Self {
+            store,
+            written,
+            installable,
+            folder,
+            system: order.system,
+            may_build_remotely,
+            git_settings,
+        };
 
         if let Some(installable) = written.as_nested_package(order.system) {
             let nested = Self { installable, ..build.clone() };
@@ -186,6 +196,10 @@ impl<'a> FlakeBuild<'a> {
         // A cached evaluation can depend on outputs that were deleted since.
         nix.args(["--no-update-lock-file", "--no-eval-cache"]);
         nix.args(["--option", "accept-flake-config", "false", "--option", "pure-eval", "true"]);
+        if self.store.kind == StoreKind::Own {
+            // Nix only compares the name, and the kernel starts the emulator. The first `extra-` keeps the owner's list.
+            nix.args(["--option", "extra-extra-platforms", self.system.as_str()]);
+        }
         if !self.may_build_remotely {
             nix.args(["--option", "builders", ""]);
         }

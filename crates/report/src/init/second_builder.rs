@@ -66,7 +66,7 @@ impl InitAdvice<'_> {
         } else if self.has_new_script && project.systems().len() > 1 {
             start.push_str(". `RUN` steps for another platform need QEMU");
         } else if project.build_command().is_none() && project.has_several_hosts() {
-            start.push_str(". For another platform, Nix needs QEMU and `extra-platforms`");
+            start.push_str(". For another platform, Nix needs QEMU");
         }
 
         let (setting, place) = match project.forge() {

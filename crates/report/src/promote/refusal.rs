@@ -21,14 +21,15 @@ impl PromoteReport {
         // `verify --explain-dissent` needs a rule for the repository of the image, which a publisher's policy lacks.
         let is_disputed =
             matches!(self.verdict.outcome, VerdictOutcome::Dissent | VerdictOutcome::Equivocation);
-        match refusal_reason_and_hint(&self.verdict) {
+        let error = match refusal_reason_and_hint(&self.verdict) {
             Some((_, hint)) if is_disputed && policy.find_image_rule(&self.source).is_none() => error
                 .hint_with_command(
                     &format!("{}. To see the result of each builder:\n", remind_of_changed_policy(hint)),
                     PrintedCommand::new("inspect", self.source.at_digest(self.verdict.digest)),
                 ),
             _ => error,
-        }
+        };
+        self.builder_reports.explain().fold(error, Error::add_hint)
     }
 }
 

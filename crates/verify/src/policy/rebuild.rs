@@ -13,11 +13,11 @@ use quorate_types::text::truncate_explanation;
 
 use super::decision::address::ReleaseAddress;
 use super::decision::image_under_check::{ImageUnderCheck, PlatformImage};
-use super::decision::vote::{NotAVote, ProvenanceVote, Vote, check_revocation};
+use super::decision::vote::{NotAVote, ProvenanceVote, Vote, check_revocation, predict_signer_rejection};
 use super::model::{ImageRule, Policy};
 use super::question::ImageEvidence;
 use super::vote_renewal::{VoteRenewal, plan_vote_renewal};
-use crate::attestation::{Attestation, BuildContent, BuildPredicate, CommitHash, StatementClaim};
+use crate::attestation::{Attestation, BuildContent, BuildPredicate, CommitHash, Signer, StatementClaim};
 
 /// Whether a repository only holds copies from another repository of the policy. Builders vote there, because a vote for the
 /// copy would not count.
@@ -35,6 +35,8 @@ pub fn is_copy_of_other_repository(policy: &Policy, repository: &Repository) -> 
 pub struct RefToRebuild<'a> {
     /// The name of this builder in the policy.
     pub builder: &'a str,
+    /// The key that should have a vote, even if another key of this builder has one.
+    pub key: Option<&'a Signer>,
     /// The git repository, as a normalized `sourceUri`.
     pub source: Option<&'a str>,
     /// The full name of the branch or tag.
@@ -84,7 +86,7 @@ pub struct RebuildOrder {
     /// Whether the image is known to be a build of this ref. If it may be the build of another ref of the commit, a
     /// different result contradicts no builder.
     pub is_build_of_ref: bool,
-    /// Whether this builder has a vote for the image that has expired, or that lacks a proof.
+    /// Whether this builder has a vote for the image that has expired, lacks a proof, or is signed with another key.
     pub renews_vote: bool,
     /// The log, witness or timestamp that this builder's vote lacks. Such a vote is only replaced on request: while a witness
     /// is down, each run would add a vote that does not count.
@@ -193,6 +195,8 @@ pub(super) struct RebuildPlanner<'a> {
     votes: Vec<(Vote<'a>, &'a ImageRule)>,
     /// The statements that no rule takes as a vote.
     refused: Vec<(&'a Attestation, NotAVote<'a>)>,
+    /// The statements of [`RefToRebuild::key`], whether or not they count.
+    builds_of_key: Vec<&'a BuildPredicate>,
 }
 
 impl<'a> RebuildPlanner<'a> {
@@ -216,7 +220,12 @@ impl<'a> RebuildPlanner<'a> {
 
         let mut votes = Vec::new();
         let mut refused = Vec::new();
+        let mut builds_of_key = Vec::new();
         for attestation in evidence.attestations.iter().filter(is_about_checkout) {
+            if Some(attestation.signer()) == checkout.key {
+                builds_of_key.push(&attestation.statement().build);
+            }
+
             let earlier_count = votes.len();
             let mut refusal = None;
             for rule in &rules {
@@ -230,7 +239,7 @@ impl<'a> RebuildPlanner<'a> {
             }
         }
 
-        Some(Self { policy, rules, candidate, image, checkout, now, votes, refused })
+        Some(Self { policy, rules, candidate, image, checkout, now, votes, refused, builds_of_key })
     }
 
     /// The votes whose source or target no rule allows, unless they are revoked, waived or corrected.
@@ -384,6 +393,7 @@ impl<'a> RebuildPlanner<'a> {
         let (unproven, proven): (Vec<_>, Vec<_>) =
             own_votes.iter().copied().partition(|(vote, _)| vote.lacks_proof);
         let missing_proof = match (plan_renewal(&proven), plan_renewal(&own_votes)) {
+            (Some(VoteRenewal::Needless), _) if self.lacks_vote_of_key(target) => None,
             (Some(VoteRenewal::Needless), _) => return RebuildAction::Voted,
             (Some(VoteRenewal::Awaited(reason)), _) | (_, Some(VoteRenewal::Awaited(reason))) => {
                 return RebuildAction::Expired(reason);
@@ -407,6 +417,19 @@ impl<'a> RebuildPlanner<'a> {
             renews_vote: !own_votes.is_empty(),
             missing_proof,
         }))
+    }
+
+    /// Whether the running key can vote, and has not. With its vote, an earlier key can be revoked without a gap.
+    fn lacks_vote_of_key(&self, target: Option<&str>) -> bool {
+        let RefToRebuild { builder, key, git_ref, .. } = self.checkout;
+        let can_vote = |key| {
+            self.policy.find_builder(key).is_some_and(|owner| owner.name == builder)
+                && predict_signer_rejection(self.policy, key, self.now).is_none()
+        };
+        let is_for_ref = |build: &&BuildPredicate| {
+            (build.git_ref.as_deref(), build.target.as_deref()) == (Some(git_ref), target)
+        };
+        key.is_some_and(can_vote) && !self.builds_of_key.iter().any(is_for_ref)
     }
 
     /// A vote for a tag that git does not have on this commit. Branches move on, and tags are deleted or moved, so this is

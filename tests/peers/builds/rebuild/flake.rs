@@ -328,7 +328,6 @@ fn an_import_that_changes_a_store_path_is_named(nix2container: &Path) {
 fn one_run_builds_the_images_of_the_module_for_two_platforms(nix2container: &Path) {
     let mut project = FlakeProject::new();
     project.add_nix2container(nix2container);
-    project.configure_nix("extra-platforms = x86_64-linux aarch64-linux");
     let upstream = &project.upstream;
     upstream.env.edit_policy(&format!("\"linux/{}\"", OWN_PLATFORM.0), "\"linux/amd64\", \"linux/arm64\"");
     project.run_shell(&format!(
@@ -348,8 +347,10 @@ fn one_run_builds_the_images_of_the_module_for_two_platforms(nix2container: &Pat
     );
 
     let commit = upstream.commit_and_tag("v1.0.0");
-    project
-        .run_shell("nix build ./origin#images.app -o amd64; nix build ./origin#images.app-aarch64 -o arm64");
+    project.run_shell(
+        "build() { nix build --extra-platforms 'x86_64-linux aarch64-linux' \"$@\"; }
+         build ./origin#images.app -o amd64; build ./origin#images.app-aarch64 -o arm64",
+    );
     upstream.publish(&commit, &["amd64", "arm64"]);
     for (result, system) in [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")] {
         upstream.vote(&commit, V1, result, &["--platform", system]);

@@ -26,6 +26,7 @@ fn statements_of(commit: &str) -> SampleImage {
 fn checkout_of_main(commit: &CommitHash) -> RefToRebuild<'_> {
     RefToRebuild {
         builder: "garnix",
+        key: None,
         source: Some(SOURCE),
         git_ref: "refs/heads/main",
         commit,

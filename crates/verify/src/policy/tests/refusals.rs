@@ -288,6 +288,7 @@ fn a_vote_for_another_source_is_only_a_finding_if_the_policy_lists_no_sources() 
 
         let checkout = RefToRebuild {
             builder: "garnix",
+            key: None,
             source: Some(OWN),
             git_ref: "refs/heads/main",
             commit: &sample_commit('1'),
