@@ -5,7 +5,7 @@
 make_systemd_machine() {
     local source='deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main'
     local system=systemd,systemd-sysv,libnss-systemd,dbus,passwd,ca-certificates
-    local builder=git,bubblewrap,uidmap,nix-bin
+    local builder=git,bubblewrap,uidmap,skopeo,nix-bin
     local servers=docker-registry,nginx-light,openssh-server,python3-cryptography
     mmdebstrap --quiet --dpkgopt=force-unsafe-io --variant=essential --include="$system,$builder,$servers,umoci,curl,jq" \
         trixie "$made/machine.tar" "$source"

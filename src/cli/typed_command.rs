@@ -117,6 +117,11 @@ impl TypedCommand {
         options.with_log_keys(keys.into_iter().map(str::to_owned).collect())
     }
 
+    /// The command line with the name of the program.
+    pub(super) fn list_arguments(&self) -> impl Iterator<Item = &str> {
+        ["quorate"].into_iter().chain(self.words.iter().map(String::as_str))
+    }
+
     fn has_switch(&self, name: &str) -> bool {
         self.words.iter().any(|word| word == name)
     }
@@ -238,7 +243,7 @@ fn list_options(words: &[String]) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// Whether the user may have given a secret instead of its place.
-fn may_be_secret(option: &str, value: &str) -> bool {
+pub(super) fn may_be_secret(option: &str, value: &str) -> bool {
     let is_variable = |name: &str| !name.is_empty() && std::env::var_os(name).is_some();
 
     match option {

@@ -24,6 +24,7 @@ pub mod explain;
 pub mod html;
 pub mod init;
 pub mod inspect;
+pub mod installer;
 mod json;
 pub mod key;
 pub mod man;

@@ -1,6 +1,7 @@
 //! `quorate rebuild`.
 
 mod check;
+mod installer;
 mod logins;
 mod machine;
 mod notifications;
@@ -76,7 +77,7 @@ const USUAL_ROUND: Duration = Duration::from_mins(10);
 Examples:
   quorate rebuild --check --network
   quorate rebuild ghcr.io/acme/app --source https://github.com/acme/app \\
-      --key ../basement.key --signed-by allowed_signers --package image
+      --signed-by allowed_signers --package image --print-installer >install.sh
   quorate rebuild --policy quorate.toml --key ../basement.key --every 10m \\
       --signed-by allowed_signers --network --build 'sh ./build-image'
   quorate rebuild --policy quorate.toml --builder basement --build-only builds
@@ -112,6 +113,17 @@ pub(super) struct RebuildArgs {
         conflicts_with_all = ["images", "source", "every", "dry_run", "build_only", "sign_only"]
     )]
     check: bool,
+    /// Print a script that installs this builder as a service
+    ///
+    /// Read the script, and run it as root on a machine with systemd. It stores the options of this command, and asks for the
+    /// registry login. Without `--key`, it generates the key there. To change the options, print and run a new script.
+    #[arg(
+        long,
+        value_parser = BoolishValueParser::new(),
+        env = "QUORATE_PRINT_INSTALLER",
+        conflicts_with_all = ["check", "dry_run", "build_only", "sign_only", "state"]
+    )]
+    print_installer: bool,
     /// Print the work, but build and sign nothing
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
     dry_run: bool,
@@ -196,8 +208,8 @@ impl CliCommand for RebuildArgs {
             "package",
             "network",
             "every",
+            "print_installer",
             "check",
-            "dry_run",
             "signed_by",
             "on_branch",
         ],
@@ -206,6 +218,9 @@ impl CliCommand for RebuildArgs {
     .with_policy(PolicyNeed::Builder)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        if self.print_installer {
+            return RunSettings { shows_progress: false, ..defaults };
+        }
         RunSettings {
             media_type: if self.check { rebuild_check::MEDIA_TYPE } else { rebuild::MEDIA_TYPE },
             time_limit: None,
@@ -216,6 +231,9 @@ impl CliCommand for RebuildArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         self.check_option_combinations(session)?;
+        if self.print_installer {
+            return self.print_installer(session);
+        }
         hide_open_files_from_children();
 
         let path = self.state.clone().or_else(|| files::state_folder("rebuild"));

@@ -25,6 +25,8 @@ use crate::cli::value_parsers::{
 };
 use crate::ops::rebuild::{RebuildProject, RebuildScope, TagTimeLimit};
 
+const USUAL_COMMIT_PREFIX: &str = "git-";
+
 #[derive(Args)]
 pub(super) struct RebuildScopeArgs {
     /// Repositories or candidates [default: all images of the policy, except copies]
@@ -67,7 +69,7 @@ pub(super) struct RebuildScopeArgs {
     #[arg(long, value_name = "K/N", default_value = "1/1", value_parser = parse_machine_share, env = "QUORATE_SHARE")]
     share: (u8, NonZeroU8),
     /// Text before the commit or git tag in the tag of a candidate
-    #[arg(long, value_name = "TEXT", default_value = "git-", env = "QUORATE_COMMIT_PREFIX")]
+    #[arg(long, value_name = "TEXT", default_value = USUAL_COMMIT_PREFIX, env = "QUORATE_COMMIT_PREFIX")]
     commit_prefix: String,
     /// Digits of the commit in the tag of a candidate, at least 7 [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(7..=64), env = "QUORATE_COMMIT_LENGTH")]
@@ -141,6 +143,11 @@ pub(super) struct ScopeInputs<'a> {
 impl RebuildScopeArgs {
     pub(super) fn has_images(&self) -> bool {
         !self.images.is_empty()
+    }
+
+    /// The target, if it has candidates of its own beside those of the main image.
+    pub(super) fn find_variant(&self) -> Option<&str> {
+        self.target.as_deref().filter(|_| self.commit_prefix != USUAL_COMMIT_PREFIX)
     }
 
     /// The work of a builder.

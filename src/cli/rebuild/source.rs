@@ -39,7 +39,7 @@ impl SourceCheckArgs {
         Ok(SourceRequirements { signers, branches: self.parse_branches()? })
     }
 
-    fn parse_branches(&self) -> Result<RequiredBranches, Error> {
+    pub(super) fn parse_branches(&self) -> Result<RequiredBranches, Error> {
         let names = flatten_lists(&self.on_branch);
         if names.iter().any(String::is_empty) {
             return Err(

@@ -7,6 +7,7 @@ pub(crate) mod check;
 mod difference;
 mod disk_space;
 mod find;
+mod installer;
 mod named_image;
 mod nar_hash_guard;
 mod old_builds;
@@ -22,6 +23,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub(crate) use disk_space::KeptBuilds;
+pub(crate) use installer::Installer;
 pub(crate) use named_image::{FormatRequestCallback, WorkingRequest};
 use quorate_clients::registry::Registry;
 use quorate_rebuild::disk_space::is_nearly_full;

@@ -161,15 +161,13 @@ fn release_a_fix_while_the_builder_is_down(project: &mut Project) {
     // Signed git tags need ssh-keygen, which only the tests with peers have.
     let script = BUILDER_PAGE.split("```sh\n").find(|block| block.contains("--package image")).unwrap();
     let (script, _) = script.split_once("```").unwrap();
-    let script = script.replace("--signed-by allowed_signers", "").replace("2026-12-30T09:41:07Z", "2d");
-    project.upstream.env.write("run", script.replace("ghcr.io/acme/app", &project.upstream.env.repository()));
-    let run_step = |start| {
-        project.run(&find_line(OPERATIONS_PAGE, start).replace("../", "").replace("1.6.1", "1.0.1")).exits(0)
-    };
-    run_step("quorate key generate");
-    run_step("quorate policy add-builder");
+    let round = script
+        .replace("--signed-by allowed_signers", "")
+        .replace("--print-installer >install.sh", "--since 2d --key spare.key --ref v1.0.1");
+    project.run("quorate key generate spare.key").exits(0);
+    project.run(&find_line(OPERATIONS_PAGE, "quorate policy add-builder").replace("../", "")).exits(0);
     project.upstream.push_policy(&project.upstream.env.read_policy());
-    run_step("sh run");
+    project.run(&round).exits(0);
     project.promote("1.0.1").exits(0);
 
     // The builder returns after a package has changed. Its difference is a finding, until its owner leaves the fix out.

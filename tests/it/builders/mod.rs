@@ -15,6 +15,7 @@ mod init_old_job;
 mod init_parts;
 mod init_pieces;
 mod init_proposal;
+mod installer;
 mod rebuild;
 mod rebuild_access;
 mod rebuild_defaults;

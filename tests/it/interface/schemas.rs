@@ -112,6 +112,8 @@ fn every_command_prints_a_valid_document() {
     assert!(of(&["explain"], 0, "explain.v1.json")["codes"].as_array().unwrap().len() > 150);
     of(&["explain", "no-such-code"], 2, "error.v1.json");
     assert_eq!(of(&["completions", "fish"], 0, "completions.v1.json")["shell"], "fish");
+    let installer = ["rebuild", "r.example/app", "--policy", "/etc/quorate.toml", "--print-installer"];
+    assert_eq!(of(&installer, 0, "installer.v1.json")["service"], "quorate-builder@app");
     assert_eq!(of(&["man"], 0, "man.v1.json")["pages"][0]["file"], "quorate.1");
     assert!(of(&["man", "pages"], 0, "man.v1.json")["pages"].as_array().unwrap().len() > 14);
     of(&["nar-hash", "absent"], 2, "error.v1.json");

@@ -36,6 +36,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             check_signers_files();
         }),
         peers.trial(&name("unsigned_tags_hide_no_release"), [Peer::SshKeygen], |_| check_unsigned_tags()),
+        peers.trial(&name("only_a_signed_git_tag_gets_the_hint_for_any_branch"), [Peer::SshKeygen], |_| {
+            check_hint_for_any_branch()
+        }),
         peers.trial(&name("a_side_commit_gets_no_vote_in_any_mode"), [], |[]| check_branch()),
     ]
 }
@@ -156,6 +159,18 @@ fn check_signed_commit() {
 
         let run = project.build_only(&[BUILD, ["--signed-by", "keys/owner.pub"], ["--ref", "main"]].concat());
         assert_eq!(list_build_statuses(&run), [format!("main {status}")]);
+    }
+}
+
+fn check_hint_for_any_branch() {
+    let project = release_first_version();
+    run_script(&project, SSH_KEYS);
+    run_script(&project, "git tag -f -m release -u ../keys/owner v1.0.0; git commit --amend -m other");
+
+    for (options, has_hint) in [(&SIGNED_BY[..], true), (&[], false)] {
+        let run = sign(&project, options).exits(1);
+        assert_eq!(list_build_statuses(&run), ["v1.0.0 source-off-branch"]);
+        assert_eq!(run.stdout.contains("--on-branch any"), has_hint, "{}", run.stdout);
     }
 }
 

@@ -6,7 +6,7 @@ use quorate_support::peers::process::ServerProcess;
 use super::actions::WorkflowResult;
 use super::forge_project::assert_contains;
 use super::manual::{BRANCHES_PAGE, read_code_span, read_printed_block, replace_printed};
-use super::merge_project::MergeProject;
+use super::merge_project::{BUILDER_SERVICE, MergeProject};
 
 const NEWEST: &str = "1.6.0";
 
@@ -21,8 +21,6 @@ pub(super) struct FirstMonth<'a, 'b> {
     pub(super) create_git_tag: String,
     /// The folder of the second builder, with its script `run`.
     pub(super) builder_folder: &'static str,
-    /// The command that starts that script, with `--every 10m`.
-    pub(super) rebuild: String,
     /// The files that the page copies to the branch of an older line, in addition to the workflow.
     pub(super) files_of_backport: &'static [&'static str],
 }
@@ -65,7 +63,7 @@ impl FirstMonth<'_, '_> {
         let reason = if self.workflow.contains("id-token") { "signer-unknown" } else { "ref-not-allowed" };
         self.project.run_workflow_for("refs/tags/9.9.9").exits(1).logs(reason);
 
-        let rebuild = replace_printed(&self.rebuild, "--every 10m", "--output json");
+        let rebuild = replace_printed(BUILDER_SERVICE, "--every 10m", "--output json");
         let round = self.project.run_as_builder(&format!("cd {}\n{rebuild}", self.builder_folder)).exits(0);
         assert!(!round.stdout.contains("9.9.9"), "{}", round.stdout);
 
@@ -75,7 +73,7 @@ impl FirstMonth<'_, '_> {
     fn release_late_and_withdraw(&mut self) {
         self.commit(&replace_printed(&self.workflow, self.wait, "--wait 1s"), "v1.8.0");
         self.project.run_workflow_for("refs/tags/v1.8.0").exits(1).logs("1 (2 needed)");
-        let rebuild = replace_printed(&self.rebuild, "--every 10m", "--ref refs/tags/v1.8.0");
+        let rebuild = replace_printed(BUILDER_SERVICE, "--every 10m", "--ref refs/tags/v1.8.0");
         self.project.run_as_builder(&format!("cd {}\n{rebuild}", self.builder_folder)).exits(0);
 
         self.project.run_ready_workflow(self.page, "schedule").exits(0);
@@ -103,7 +101,7 @@ impl FirstMonth<'_, '_> {
         self.commit(&replace_printed(&self.workflow, self.wait, "--wait 10m"), &git_tag);
 
         let folder = self.builder_folder;
-        let rebuild = replace_printed(&self.rebuild, "--every 10m", &format!("--ref refs/tags/{git_tag}"));
+        let rebuild = replace_printed(BUILDER_SERVICE, "--every 10m", &format!("--ref refs/tags/{git_tag}"));
         let script = format!(
             "count_votes() {{ quorate verify ghcr.io/acme/app:git-{git_tag} --policy-ref main 2>&1 | grep -c ' 1 (2 needed)'; }}
             until [ \"$(count_votes)\" = 2 ]; do sleep 1; done

@@ -24,7 +24,7 @@ use super::manual::{
     BRANCHES_PAGE, OTHER_JOBS_PAGE, assert_output_is_shown, read_code_span, read_printed_block,
     replace_printed,
 };
-use super::merge_project::MergeProject;
+use super::merge_project::{BUILDER_SERVICE, GENERATE_KEY, MergeProject};
 use super::raised_quorum::{assert_nothing_needs_attention, preview_policy};
 
 pub(super) const PAGE: &str = "guides/merge-job.md";
@@ -84,9 +84,8 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _,
     add_second_builder(&mut project, &workflow);
     project.create_signing_key("second");
     let script = read_printed_block(BUILDER_PAGE, "--build 'sh ./build-image'");
-    project.write_builder_script("second", &script, &project.read_time(BUILDER_PAGE));
-    let command = read_printed_block(BUILDER_PAGE, "--every");
-    let rebuild = format!("cd ../second\nexec {command}");
+    project.write_builder_script("second", &script);
+    let rebuild = format!("cd ../second\nexec {BUILDER_SERVICE}");
     assert_contains(&run_one_round(&project, &rebuild), "nothing to build");
 
     release_signed_git_tag(&mut project, &workflow, "v1.5.0");
@@ -122,7 +121,6 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _,
         wait: "--wait 1h",
         create_git_tag: replace_printed(&read_printed_block(BUILDER_PAGE, "gpg.format"), "v1.5.0", "v1.4.2"),
         builder_folder: "../second",
-        rebuild: command,
         files_of_backport: &["build-image"],
     }
     .live();
@@ -140,12 +138,12 @@ fn release_signed_git_tag(project: &mut MergeProject<'_>, workflow: &str, git_ta
 /// `git_tag`. Returns the lines that start it.
 fn write_script_for_unsigned_tags(project: &MergeProject<'_>, text: &str, git_tag: &str) -> String {
     let script = replace_printed(&read_printed_block(BUILDER_PAGE, text), "--signed-by allowed_signers ", "");
+    let since = project.checkout.git(&["log", "-1", "--format=%cI", git_tag]);
     project.write_builder_script(
         "second",
-        &script,
-        &project.checkout.git(&["log", "-1", "--format=%cI", git_tag]),
+        &replace_printed(&script, "--print-", &format!("--since {since} --print-")),
     );
-    format!("cd ../second\n{}", read_printed_block(BUILDER_PAGE, "--every"))
+    format!("cd ../second\n{BUILDER_SERVICE}")
 }
 
 fn follow_guide_with_flake(
@@ -330,7 +328,7 @@ fn set_build_inputs(workflow: &str, inputs: &str) -> String {
 fn add_second_builder(project: &mut MergeProject<'_>, workflow: &str) {
     let add_builder = read_printed_block(BUILDER_PAGE, "quorate policy add-builder");
     let script = format!(
-        "mkdir ../second\ncp quorate.toml ../second\ncd ../second\n{add_builder}mv quorate.toml ../repository"
+        "mkdir ../second\ncp quorate.toml ../second\ncd ../second\n{GENERATE_KEY}\n{add_builder}mv quorate.toml ../repository"
     );
     project.run_script(&script).exits(0);
     project.commit(workflow, "unreleased");

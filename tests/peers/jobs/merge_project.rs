@@ -16,6 +16,9 @@ use super::manual::{read_code_span, read_printed_block, replace_printed};
 use crate::builds::nix::nix_variables;
 
 pub(super) const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
+/// The steps of the installer and of its unit, in the builder's folder.
+pub(super) const GENERATE_KEY: &str = "quorate key generate ../basement.key";
+pub(super) const BUILDER_SERVICE: &str = "sh run --key ../basement.key --every 10m\n";
 const DOCKER_ACTIONS: [(&str, &str); 4] = [
     ("docker/login-action@v4", "nothing"),
     ("docker/setup-buildx-action@v4", "setup-buildx-action"),
@@ -248,10 +251,15 @@ impl<'a> MergeProject<'a> {
         ProgramOutput::from_command(&mut self.builder_shell(script))
     }
 
-    /// Saves a printed script of the second builder as `run` in a folder next to the checkout, with `since` as its time.
-    pub(super) fn write_builder_script(&self, folder: &str, script: &str, since: &str) {
-        let script = replace_printed(script, "2026-12-30T09:41:07Z", since);
-        self.checkout.env.write(&format!("{folder}/run"), self.fill_in_registry(&script));
+    /// Saves the script `run` that the installer of a page writes, in a folder next to the checkout. `tests/peers/systemd`
+    /// runs its other steps, which need root.
+    pub(super) fn write_builder_script(&self, folder: &str, printed: &str) {
+        let print = printed.replace("sudo sh install.sh\n", "");
+        let steps = "mkdir files; write_files; folder=absent; prepare_run; cp files/* .";
+        self.run_script(&format!(
+            "cd ../{folder}\n{print}sed -i '$c {steps}' install.sh; sh install.sh; rm -r files"
+        ))
+        .exits(0);
     }
 
     /// Gives the maintainer an SSH key, and lists it in `allowed_signers` in a folder next to the checkout.
@@ -264,11 +272,6 @@ impl<'a> MergeProject<'a> {
             cp ~/.ssh/id_ed25519.pub ../{folder}/allowed_signers"
         );
         self.run_script(&script).exits(0);
-    }
-
-    /// The current time, from the command that a page prints.
-    pub(super) fn read_time(&self, page: &str) -> String {
-        self.run_script(&read_code_span(page, "date ")).exits(0).stdout.trim().to_owned()
     }
 
     pub(super) fn tag_digest(&self, tag: &str) -> String {

@@ -15,7 +15,7 @@ use super::actions::WorkflowResult;
 use super::first_month::FirstMonth;
 use super::forge_project::assert_contains;
 use super::manual::{OTHER_JOBS_PAGE, assert_output_is_shown, read_printed_block, replace_printed};
-use super::merge_project::MergeProject;
+use super::merge_project::{BUILDER_SERVICE, GENERATE_KEY, MergeProject};
 use super::raised_quorum::assert_nothing_needs_attention;
 
 pub(super) const PAGE: &str = "guides/nix2container.md";
@@ -45,7 +45,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 
 fn release_with_copy_to(project: &mut MergeProject<'_>, workflow: &str) {
     project.run_script(&read_block("rebuild --check")).exits(0);
-    let rebuild = format!("cd ../app\nexec {}", replace_printed(&read_block("--every"), "10m", "5s"));
+    let rebuild = format!("cd ../app\nexec {}", replace_printed(BUILDER_SERVICE, "10m", "5s"));
     let (server, ()) = ServerProcess::start(
         &mut project.builder_shell(&rebuild),
         &project.checkout.path("app/log"),
@@ -66,7 +66,6 @@ fn release_with_copy_to(project: &mut MergeProject<'_>, workflow: &str) {
         wait: "--wait 1h",
         create_git_tag: read_block("git push"),
         builder_folder: "../app",
-        rebuild: read_block("--every"),
         files_of_backport: &[],
     }
     .live();
@@ -144,9 +143,7 @@ fn create_project(
 
 /// Creates the key and the policy, and the folder `app` of the second builder. Returns the workflow.
 fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
-    project
-        .run_script(&format!("mkdir ../app; cd ../app\n{}", read_block("generate ../basement.key")))
-        .exits(0);
+    project.run_script(&format!("mkdir ../app; cd ../app\n{GENERATE_KEY}")).exits(0);
 
     let settings = project.run_script(&read_block("--only policy")).exits(0).stderr;
     assert_output_is_shown(&project.fill_in_registry(&read_block("settings of the policy")), &settings);
@@ -154,8 +151,8 @@ fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
     assert_contains(&project.read("repository/quorate.toml"), &read_block("identities = "));
     project.commit(&read_block("jobs:"), "unreleased");
     project.create_signing_key("app");
-    project.checkout.env.write("app/run", project.fill_in_registry(&read_block("exec quorate rebuild")));
-    let first_round = format!("cd ../app\n{}", replace_printed(&read_block("--every"), " --every 10m", ""));
+    project.write_builder_script("app", &read_block("--print-installer"));
+    let first_round = format!("cd ../app\n{}", replace_printed(BUILDER_SERVICE, " --every 10m", ""));
     assert_contains(&project.run_as_builder(&first_round).exits(0).stdout, "0 new votes");
 
     project.run_script("quorate policy check --strict").exits(0);
@@ -175,10 +172,8 @@ fn without_wait(workflow: &str) -> String {
 
 fn rebuild_once(project: &MergeProject<'_>, git_tag: &str) -> ProgramOutput {
     let options = format!("--ref refs/tags/{git_tag} --output json");
-    project.run_as_builder(&format!(
-        "cd ../app\n{}",
-        replace_printed(&read_block("--every"), "--every 10m", &options)
-    ))
+    project
+        .run_as_builder(&format!("cd ../app\n{}", replace_printed(BUILDER_SERVICE, "--every 10m", &options)))
 }
 
 fn verify(project: &MergeProject<'_>, tag: &str) -> ProgramOutput {

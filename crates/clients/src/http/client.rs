@@ -70,7 +70,7 @@ impl HttpClient {
     }
 
     /// Whether the registry at `authority` (`host` or `host:port`) is reached without TLS.
-    pub(crate) fn is_plain_http_registry(&self, authority: &str) -> bool {
+    pub fn is_plain_http_registry(&self, authority: &str) -> bool {
         plain_http::is_used_for_registry(authority, &self.options.plain_http, &self.options.tls)
     }
 

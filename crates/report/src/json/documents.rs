@@ -10,9 +10,9 @@ use super::{
     NullVerdictJson, RefusedJson, UndecidedJson, UndecidedPromotionJson, WithMediaType,
 };
 use crate::{
-    anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect, key,
-    man, monitor, nar_hash, node, pack, policy, promote, publish, push, ready, rebuild, rebuild_check,
-    release, resolve, status, transaction, verify, webhook,
+    anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect,
+    installer, key, man, monitor, nar_hash, node, pack, policy, promote, publish, push, ready, rebuild,
+    rebuild_check, release, resolve, status, transaction, verify, webhook,
 };
 
 /// Generates the schema of one Rust type.
@@ -130,6 +130,12 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         title: "quorate inspect",
         description: "An image as the registry has it.",
         variants: &[schema_with_media_type::<inspect::InspectJson>, ERROR_SCHEMA],
+    },
+    DocumentSchema {
+        name: "installer",
+        title: "quorate rebuild --print-installer",
+        description: "The script that installs a second builder as a service.",
+        variants: &[schema_with_media_type::<installer::InstallerScript>],
     },
     DocumentSchema {
         name: "key",
