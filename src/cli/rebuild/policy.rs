@@ -82,9 +82,7 @@ impl RebuildArgs {
                 .hint(format!("if the project keeps it elsewhere, {OWN_COPY_ADVICE}"))
                 .add_hint(
                     "to try a build without a policy, run `quorate rebuild --check` in a checkout".to_owned(),
-                )
-                // A project's first policy needs the key of this service.
-                .into_awaitable());
+                ));
         }
         let read = source.read_policy(path).await.map_err(|error| {
             error

@@ -82,19 +82,18 @@ fn a_failure_before_the_report_only_ends_a_service_if_it_is_a_wrong_setting() {
 }
 
 #[test]
-fn a_new_service_waits_for_the_policy_and_for_its_key() {
+fn a_new_service_waits_until_the_policy_lists_its_key() {
     let project = new_project();
     let commit = publish_and_vote(&project, "v1.0.0");
     let source = quorate_support::SOURCE;
     let mut command =
         project.rebuild_command(&[&project.env.repository(), "--source", source, "--package", "app"]);
     command.env_remove("QUORATE_POLICY").env_remove("QUORATE_BUILDER");
-    let mut service = RunningService::start(command);
-    service.repeats("the source has no `quorate.toml`");
 
     let policy = project.env.read_policy();
     project.env.quorate(&["key", "generate", "other.key"]).exits(0);
     project.push_policy(&policy.replace("basement.key.pub", "other.key.pub"));
+    let mut service = RunningService::start(command);
     service.repeats("no builder with this key");
 
     project.push_policy(&policy);
