@@ -12,7 +12,7 @@ use quorate_support::{GITHUB_ISSUER, ProgramOutput, clean_command, without_root}
 use serde_json::json;
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
-use super::manual::{read_code_span, read_printed_block, replace_printed};
+use super::manual::{read_printed_block, replace_printed};
 use crate::builds::nix::nix_variables;
 
 pub(super) const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
