@@ -96,7 +96,10 @@ fn mentions_any(log: &[String], parts: &[&str]) -> bool {
 }
 
 pub fn lacks_emulator(log: &[String]) -> bool {
-    mentions_any(log, FOREIGN_PROGRAM.0) || mentions_any(log, FOREIGN_SYSTEM_ERRORS)
+    // Nix has the same message for a missing feature, such as `kvm`.
+    let is_foreign_system =
+        |line| mentions_any(line, FOREIGN_SYSTEM_ERRORS) && mentions_any(line, &["features {}"]);
+    mentions_any(log, FOREIGN_PROGRAM.0) || log.chunks(1).any(is_foreign_system)
 }
 
 pub fn has_failed_download(log: &[String]) -> bool {
@@ -216,6 +219,13 @@ mod tests {
         let offline = ["Temporary failure resolving 'deb.debian.org'".to_owned()];
         assert!(find_sandbox_hint(&offline, false, &[]).unwrap().contains("--network"));
         assert_eq!(find_sandbox_hint(&offline, true, &[]), None);
+    }
+
+    #[test]
+    fn a_missing_feature_is_no_missing_emulator() {
+        let log =
+            |features| [format!("error: a 'aarch64-linux' with features {features} is required to build")];
+        assert!(lacks_emulator(&log("{}")) && !lacks_emulator(&log("{kvm}")));
     }
 
     /// Nix fetches such an input with git, which reads no login from nix.conf.

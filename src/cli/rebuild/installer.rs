@@ -51,14 +51,17 @@ impl RebuildArgs {
         self.source_checks.parse_branches()?;
 
         let last_part = image.path().rsplit('/').next().unwrap_or_default();
-        let name = self
-            .scope
-            .find_variant()
-            .map_or(last_part.to_owned(), |variant| format!("{last_part}-{variant}"));
+        let name = match self.scope.find_variant() {
+            None => last_part.to_owned(),
+            Some(variant) if variant.starts_with(last_part) => variant.to_owned(),
+            Some(variant) => format!("{last_part}-{variant}"),
+        };
         let registry = self.votes_to.as_ref().unwrap_or(image).host();
         let mut installer = Installer {
             name: to_tag_characters(&name),
             image: image.clone(),
+            commit_prefix: self.scope.commit_prefix.clone(),
+            takes_any_branch: self.source_checks.takes_any_branch(),
             registry: registry.to_owned(),
             uses_tls: !session.http_client(timeouts::TRANSFER_SECONDS)?.is_plain_http_registry(registry),
             builder: self.builder.clone().unwrap_or_else(|| "basement".to_owned()),
@@ -106,12 +109,9 @@ impl RebuildArgs {
         installer.programs.push(if is_flake { ("nix", "nix") } else { ("newuidmap", "uidmap") });
 
         if let Some((_, signers)) = installer.files.iter().find(|(name, _)| name == "allowed_signers") {
-            let has_openpgp_keys = signers.contains("BEGIN PGP");
-            installer.programs.push(if has_openpgp_keys {
-                ("gpg", "gnupg")
-            } else {
-                ("ssh-keygen", "openssh-client")
-            });
+            let needs = [("BEGIN PGP", ("gpg", "gnupg")), (" AAAA", ("ssh-keygen", "openssh-client"))];
+            let needed = needs.into_iter().filter(|(start_of_key, _)| signers.contains(start_of_key));
+            installer.programs.extend(needed.map(|(_, program)| program));
         }
     }
 }
@@ -174,7 +174,11 @@ fn place_files(installer: &mut Installer, option: &str, paths: &[PathBuf]) -> Re
     if let Some((_, copy)) = COPIED_FILES.into_iter().find(|(copied, _)| *copied == option) {
         let mut text = String::new();
         for path in paths {
-            text.extend(read_option_text(path)?.lines().flat_map(|line| [line, "\n"]));
+            let file = read_option_text(path).map_err(|error| match option {
+                "signed-by" => error.hint("name a text file, such as the output of `gpg --export --armor`"),
+                _ => error,
+            })?;
+            text.extend(file.lines().flat_map(|line| [line, "\n"]));
         }
         if contains_private_key(&text) || text.contains("PRIVATE KEY") {
             return Err(Error::invalid_request(format!("a file of `--{option}` has a private key"))

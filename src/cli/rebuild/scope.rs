@@ -70,7 +70,7 @@ pub(super) struct RebuildScopeArgs {
     share: (u8, NonZeroU8),
     /// Text before the commit or git tag in the tag of a candidate
     #[arg(long, value_name = "TEXT", default_value = USUAL_COMMIT_PREFIX, env = "QUORATE_COMMIT_PREFIX")]
-    commit_prefix: String,
+    pub(super) commit_prefix: String,
     /// Digits of the commit in the tag of a candidate, at least 7 [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(7..=64), env = "QUORATE_COMMIT_LENGTH")]
     commit_length: Option<u8>,

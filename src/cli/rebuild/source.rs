@@ -39,6 +39,14 @@ impl SourceCheckArgs {
         Ok(SourceRequirements { signers, branches: self.parse_branches()? })
     }
 
+    /// Whether `--on-branch` allows a branch that any writer could create.
+    pub(super) fn takes_any_branch(&self) -> bool {
+        let is_any = |name: &String| {
+            name == NO_REQUIREMENT || name.trim_start_matches("refs/heads/").trim_matches('*').is_empty()
+        };
+        flatten_lists(&self.on_branch).iter().any(is_any)
+    }
+
     pub(super) fn parse_branches(&self) -> Result<RequiredBranches, Error> {
         let names = flatten_lists(&self.on_branch);
         if names.iter().any(String::is_empty) {

@@ -10,9 +10,11 @@ const UNIT: &str = include_str!("../../../examples/rebuilder/quorate-builder@.se
 
 /// The settings of one service. None of them is a secret.
 pub(crate) struct Installer {
-    /// The name of the service and of its folder. It only has the characters of a tag.
+    /// The name of a new service and of its folder. It only has the characters of a tag.
     pub(crate) name: String,
     pub(crate) image: Repository,
+    pub(crate) commit_prefix: String,
+    pub(crate) takes_any_branch: bool,
     /// The host that gets the votes.
     pub(crate) registry: String,
     pub(crate) uses_tls: bool,
@@ -41,6 +43,8 @@ impl Installer {
         for (variable, value) in [
             ("name", self.name.clone()),
             ("image", self.image.to_string()),
+            ("commit_prefix", self.commit_prefix.clone()),
+            ("takes_any_branch", self.takes_any_branch.to_string()),
             ("registry", self.registry.clone()),
             ("uses_tls", self.uses_tls.to_string()),
             ("builder", quote_for_shell(&self.builder)),

@@ -2,9 +2,7 @@
 account=quorate-builder
 home=/var/lib/$account
 settings=/etc/$account
-folder=$settings/$name
 unit=/etc/systemd/system/$account@.service
-service=$account@$name
 
 # stop PROBLEM HINT
 stop() {
@@ -12,9 +10,12 @@ stop() {
     exit 2
 }
 
-# Prints the path of a program, as the service would find it.
+print_service_path() {
+    sed -n 's/^Environment=PATH=//p' unit
+}
+
 find_program() (
-    PATH=$(sed -n 's/^Environment=PATH=//p' unit)
+    PATH=$(print_service_path)
     command -v "$1"
 )
 
@@ -28,18 +29,46 @@ check_machine() {
 
     # The program gets the key. In a sticky folder, other users cannot replace a file of root.
     quorate=$(find_program quorate)
-    namei --modes --owners "$quorate" >path
-    awk 'NR > 1 && ($2 != "root" || $1 ~ /^[^l](....|.......)w/ && $1 !~ /^d.*[tT]$/) { exit 1 }' path ||
-        stop "another user than root can replace $quorate" 'install it as root: install -m 755 quorate /usr/local/bin'
+    for path in "$quorate" $(print_service_path | tr : ' '); do
+        namei --modes --owners "$path" 2>/dev/null |
+            awk '$1 ~ /^[-dl][-r][-w]/ && ($2 != "root" || $1 ~ /^[^l](....|.......)w/ && $1 !~ /^d.*[tT]$/) { exit 1 }' ||
+            stop "another user than root can change $path, where the service finds its programs" 'give it and its folders to root'
+    done
+}
+
+# Prints a script without its comments, with one command on each line.
+list_commands() {
+    sed -e '/^ *#/d' -e :join -e '/\\$/ { N; s/\\\n//; b join' -e '}' "$1"
+}
+
+# An earlier installation may have the image in a folder with another name. Variants differ in their prefix.
+find_service() {
+    found=
+    for run in "$settings"/*/run; do
+        [ -e "$run" ] || continue
+        list_commands "$run" | tr -s "= '\"" '\n' >words
+        prefix=$(grep -Ei -A 1 -m 1 'commit.prefix$' words | sed -n 2p)
+        if grep -Fqx -e "$image" words && [ "${prefix:-git-}" = "$commit_prefix" ]; then
+            [ -z "$found" ] || stop "several services in $settings build $image" 'change their scripts by hand'
+            found=$(basename "${run%/run}")
+        fi
+    done
+
+    name=${found:-$name}
+    folder=$settings/$name
+    service=$account@$name
+    by_hand="first change it in $folder/run by hand"
+    [ -n "$found" ] || [ ! -e "$folder/run" ] || stop "$service builds another image than $image" "if the image has moved, $by_hand"
 }
 
 # Writes the script of the service. The lines before its command stay, because they can pass secrets.
 prepare_run() {
     if [ -e "$folder/run" ]; then
+        [ "$(grep -c '^[^#]*quorate rebuild' "$folder/run")" = 1 ] || stop "$folder/run does not have one command \`quorate rebuild\`" "$by_hand"
         sed '/^[^#]*quorate rebuild/,$d' "$folder/run" >files/run
-        sed -n '/^[^#]*quorate rebuild/,$p' "$folder/run" | tr -d '\\\n' >old-command
-        check_old_command
-        since=${since:-$(grep -Eo -e "--since[= ]+('[^']*'|\"[^\"]*\"|[^ ]+)" old-command | tail -n 1)}
+        list_commands "$folder/run" | sed -n '/quorate rebuild/,$p' >old-command
+        keep_checks
+        [ -n "$since" ] || keep_since
     else
         echo '#!/bin/sh' >files/run
         # Earlier releases may be unsigned or not reproducible, and would fail in each round.
@@ -48,15 +77,23 @@ prepare_run() {
     printf '    %s "$@"\n' "$since" | cat command - >>files/run
 }
 
-check_old_command() {
-    by_hand="if you mean that, first change it in $folder/run by hand"
-    grep -Fq -e "$image" old-command || stop "$service builds another image than $image" "$by_hand"
-    if grep -q -e --signed-by old-command && ! grep -q -e --signed-by command; then
-        stop "$service would no longer check signatures" "add --signed-by. Or, $by_hand"
+keep_checks() {
+    for option in signed-by policy policy-digest; do
+        if tr _ - <old-command | grep -Eiq -e "(--|quorate-)${option}[= ]" && ! grep -q -e "^ *--$option " command; then
+            stop "$service would lose the check of --$option" "add that option. To drop the check, $by_hand"
+        fi
+    done
+    if $takes_any_branch && ! list_commands "$folder/run" | grep -Eiq "on.branch[= ]+['\"]?(any|[*]+)(['\" ]|\$)"; then
+        stop "$service would lose the check of the branch" "name the branches in --on-branch. To drop the check, $by_hand"
     fi
-    any_branch="on.branch[= ]+['\"]?any\\b"
-    if grep -Eiq "$any_branch" command && ! grep -Eiq "$any_branch" "$folder/run"; then
-        stop "$service would no longer check the branch" "leave out --on-branch any. Or, $by_hand"
+}
+
+keep_since() {
+    grep -Eo -e '(--since|QUORATE_SINCE)[= ].*' old-command >old-since || return 0
+    time='[-+:0-9A-Za-z]'
+    since=$(sed -En "s/^[^= ]+[= ]+($time+|'($time| )+'|\"($time| )+\")( .*)?\$/--since \\1/p" old-since)
+    if [ -z "$since" ] || [ "$(grep -Eo -e '--since|QUORATE_SINCE' old-since | wc -l)" != 1 ]; then
+        stop "cannot tell the --since of $folder/run" 'print a script with --since'
     fi
 }
 
@@ -72,6 +109,7 @@ read_given_key() {
 prepare_key() {
     if [ -n "$key" ]; then
         read_given_key >basement.key || stop "cannot read $key" "without --key, the script keeps or generates $settings/basement.key"
+        if grep -q 'PUBLIC KEY' basement.key; then stop "$key is a public key" 'name the file without .pub'; fi
         if [ -e $settings/basement.key ] && ! cmp -s basement.key $settings/basement.key; then
             stop "the builder has another key than $key" "to replace the key of all services of this machine:
   1. The maintainer merges: quorate policy replace-key BUILDER --public-key FILE
@@ -141,7 +179,9 @@ install_service() {
 print_next_steps() {
     printf '%s is started, and pushes to %s as %s. To see its log:\n' "$service" "$registry" "$user"
     printf '  journalctl --follow --unit %s\n' "$service"
-    if [ -n "$key" ]; then printf 'The service has its own copy of the key, so you can delete %s.\n' "$key"; fi
+    if [ -n "$key" ] && [ "$(realpath "$key")" != "$(realpath $settings/basement.key)" ]; then
+        printf 'The service has its own copy of the key, so you can delete %s.\n' "$key"
+    fi
     if [ -e basement.key.pub ]; then
         printf '\nIt waits until the policy lists its key. Send the maintainer %s:\n' $settings/basement.key.pub
         cat basement.key.pub
@@ -163,6 +203,7 @@ main() {
     write_files
 
     check_machine
+    find_service
     prepare_run
     prepare_key
     confirm_changes

@@ -98,4 +98,79 @@ fn a_variant_gets_a_service_of_its_own() {
     };
     assert_eq!(name(&["--target", "image"]), "quorate-builder@app");
     assert_eq!(name(&["--target", "cuda", "--commit-prefix", "git-cuda-"]), "quorate-builder@app-cuda");
+    assert_eq!(name(&["--target", "app-cuda", "--commit-prefix", "git-cuda-"]), "quorate-builder@app-cuda");
+}
+
+/// Runs the steps of a new script that compare it with the script `run` of the service `old`.
+fn replace_script(env: &TestEnv, old: &str, options: &[&str]) -> ProgramOutput {
+    env.write("etc/old/run", format!("#!/bin/sh\n{}\n", old.replace("IMAGE", "r.example/acme/app")));
+    let script = print(env, options, &[]).exits(0).stdout;
+    let steps =
+        "mkdir -p files; write_files; settings=etc; find_service; prepare_run; echo $service; cat files/run";
+    env.write("script", format!("{}{steps}", script.strip_suffix("main\n").unwrap()));
+    ProgramOutput::from_command(clean_command("sh").arg("script").current_dir(env.folder()))
+}
+
+#[test]
+fn a_new_script_finds_the_service_of_its_image_and_keeps_its_time() {
+    let env = TestEnv::start();
+    for (old, service, part) in [
+        (
+            "exec quorate rebuild IMAGE \\\n  --since \\\n  2026-12-30T09:41:07Z \"$@\"\n# --since any",
+            "old",
+            "--since 2026-12-30T09:41:07Z \"$@\"",
+        ),
+        (
+            "exec quorate rebuild 'IMAGE' --since='2026-12-30 09:41:07 +0100'",
+            "old",
+            "--since '2026-12-30 09:41:07 +0100' \"$@\"",
+        ),
+        ("QUORATE_SINCE=8w exec quorate rebuild IMAGE", "old", "--since 8w \"$@\""),
+        (
+            "export QUORATE_SIGNED_BY=keys\nexec quorate rebuild IMAGE",
+            "old",
+            "sh\nexport QUORATE_SIGNED_BY=keys\nexec",
+        ),
+        ("exec quorate rebuild IMAGE-build --signed-by keys", "app", "Z \"$@\""),
+        ("exec quorate rebuild IMAGE --commit-prefix git-cuda- --signed-by keys", "app", "Z \"$@\""),
+    ] {
+        let new = replace_script(&env, old, &[]).exits(0).stdout;
+        assert!(new.starts_with(&format!("quorate-builder@{service}\n")) && new.contains(part), "{new}");
+    }
+}
+
+#[test]
+fn a_new_script_stops_if_a_check_would_go() {
+    let env = TestEnv::start();
+    env.write("signers", SIGNERS);
+    let plain = "# never use --on-branch any\nexec quorate rebuild IMAGE";
+    for (old, options, problem) in [
+        ("exec quorate rebuild IMAGE --signed-by keys", &[][..], "check of --signed-by"),
+        (
+            "QUORATE_SIGNED_BY=keys exec quorate rebuild IMAGE",
+            &["--build", "make --signed-by a"],
+            "check of --signed-by",
+        ),
+        ("exec quorate rebuild IMAGE --policy quorate.toml", &[], "check of --policy"),
+        (plain, &["--on-branch", " any"], "check of the branch"),
+        (plain, &["--on-branch", "main,**"], "check of the branch"),
+        ("echo quorate rebuild\nexec quorate rebuild IMAGE", &[], "one command"),
+        (
+            "exec quorate rebuild IMAGE --since 8w --build 'git log --since 1d'",
+            &[],
+            "cannot tell the --since",
+        ),
+        ("exec quorate rebuild IMAGE --since \"$(date)\"", &[], "cannot tell the --since"),
+    ] {
+        replace_script(&env, old, options).exits(2).notes(problem);
+    }
+
+    for (old, options) in [
+        ("exec quorate rebuild IMAGE --signed-by keys", ["--signed-by", "signers"]),
+        (plain, ["--on-branch", "any-release/*"]),
+        ("exec quorate rebuild IMAGE --on-branch any", ["--on-branch", "any"]),
+        ("exec quorate rebuild IMAGE --since \"$(date)\"", ["--since", "8w"]),
+    ] {
+        replace_script(&env, old, &options).exits(0);
+    }
 }
