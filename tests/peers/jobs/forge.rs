@@ -191,8 +191,11 @@ fn copy_each_release([gitea, modules, runner, node, bwrap, buildkit, ..]: [&Path
     let [original, copy] = [REPOSITORY, "shop/copy"].map(|path| format!("{}/{path}", gitea.host()));
     let policy = project.read("quorate.toml");
     let rule = &policy[policy.find("[[image]]").unwrap()..policy.find("[[builder]]").unwrap()];
-    let rule =
-        replace_printed(rule, &format!("{original}\""), &format!("{copy}\"\nnames = [\"{original}\"]"));
+    let rule = replace_printed(
+        rule,
+        &format!("= \"{original}\""),
+        &format!("= \"{copy}\"\nnames = [\"{original}\"]"),
+    );
     project.write("quorate.toml", &(policy + &rule));
     for text in ["QUORATE_TO:", "QUORATE_PROMOTE_REF:"] {
         let lines =
