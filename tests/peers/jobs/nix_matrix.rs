@@ -49,7 +49,7 @@ fn release_with_copy_to(project: &mut MergeProject<'_>, workflow: &str) {
     let (server, ()) = ServerProcess::start(
         &mut project.builder_shell(&rebuild),
         &project.checkout.path("app/log"),
-        |log| log.contains("0 new votes").then_some(()),
+        |log| log.contains("nothing to build").then_some(()),
     );
 
     let run = release(project, &replace_printed(workflow, "--wait 1h", "--wait 5m"), "v1.4.2");
@@ -153,7 +153,7 @@ fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
     project.create_signing_key("app");
     project.write_builder_script("app", &read_block("--print-installer"));
     let first_round = format!("cd ../app\n{}", replace_printed(BUILDER_SERVICE, " --every 10m", ""));
-    assert_contains(&project.run_as_builder(&first_round).exits(0).stdout, "0 new votes");
+    assert_contains(&project.run_as_builder(&first_round).exits(0).stdout, "nothing to build");
 
     project.run_script("quorate policy check --strict").exits(0);
     read_block("jobs:")
