@@ -103,6 +103,7 @@ fn a_variant_gets_a_service_of_its_own() {
 
 /// Runs the steps of a new script that compare it with the script `run` of the service `old`.
 fn replace_script(env: &TestEnv, old: &str, options: &[&str]) -> ProgramOutput {
+    std::fs::create_dir_all(env.path("etc/old")).unwrap();
     env.write("etc/old/run", format!("#!/bin/sh\n{}\n", old.replace("IMAGE", "r.example/acme/app")));
     let script = print(env, options, &[]).exits(0).stdout;
     let steps =

@@ -4,8 +4,9 @@
 //! serves this process. So a history can hold one process and run another.
 
 use std::collections::BTreeMap;
-use std::io::read_to_string;
+use std::io::{BufRead as _, BufReader, read_to_string};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -44,6 +45,7 @@ pub struct Process {
     /// For each path of a tag, the digest that the process saw last.
     seen_tags: BTreeMap<String, Option<String>>,
     pub tag_writes: Vec<TagWrite>,
+    has_paused: Arc<AtomicBool>,
 }
 
 /// A write of a tag that is not for votes.
@@ -93,9 +95,18 @@ impl RequestRouter {
         let command = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = process.child.insert(command.spawn().unwrap());
         let (stdout, stderr) = (child.stdout.take().unwrap(), child.stderr.take().unwrap());
-        // The messages on stderr are short enough for the buffer of the pipe.
+        let has_paused = process.has_paused.clone();
+        let messages = thread::spawn(move || {
+            let mut text = String::new();
+            for line in BufReader::new(stderr).lines().map(Result::unwrap) {
+                let is_pause = line.starts_with("waiting: ") && !line.contains("is behind a newer release");
+                has_paused.fetch_or(is_pause, Ordering::Relaxed);
+                text.extend([&line, "\n"]);
+            }
+            text
+        });
         thread::spawn(move || {
-            let (stdout, stderr) = (read_to_string(stdout).unwrap(), read_to_string(stderr).unwrap());
+            let (stdout, stderr) = (read_to_string(stdout).unwrap(), messages.join().unwrap());
             let _ = sender.send(Event::End { stdout, stderr });
         });
         process
@@ -136,6 +147,7 @@ impl RequestRouter {
             reads: BTreeMap::new(),
             seen_tags: BTreeMap::new(),
             tag_writes: Vec::new(),
+            has_paused: Arc::default(),
         };
         (process, sender)
     }
@@ -185,6 +197,11 @@ impl Process {
         if let Some(child) = &mut self.child {
             let _ = child.kill();
         }
+    }
+
+    /// Whether the process has printed that it waits, other than for a parallel job.
+    pub fn has_paused(&self) -> bool {
+        self.has_paused.load(Ordering::Relaxed)
     }
 
     /// How often the registry has answered this request before.

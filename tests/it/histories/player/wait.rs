@@ -17,7 +17,7 @@ const WAIT: u64 = 40;
 const WAIT_FOR_NEW_BUILDER: u64 = 12;
 /// `--timeout` in seconds, if the votes come after it.
 const SHORT_TIMEOUT: u64 = 4;
-/// A promotion counts as waiting when it has sent the same request for votes this often.
+/// A promotion counts as waiting when it sends the same request for votes this often after its first pause.
 const READS_BEFORE_WAITING: usize = 3;
 
 /// A running promotion, and its time limits.
@@ -41,13 +41,13 @@ impl Player<'_> {
         let mut promotion = self.start_waiting(request, fault.filter(|_| must_wait), are_slow);
         let WaitingPromotion { process, start, timeout, .. } = &mut promotion;
         let index = before.repository(RepositoryRole::Origin).find(&request.promotion.source);
-        let mut is_planning = false;
+        let mut reads_after_pause = BTreeMap::new();
         let is_waiting = process.serve_until(&mut self.store, |process, request| {
-            // Votes are also read several times for the indexes under other tags, which may have the same images.
-            is_planning |= Requests::TagLists.includes(request);
-            !is_planning
-                && (index.is_none() || Requests::Votes.includes(request))
-                && process.count_earlier(request) >= READS_BEFORE_WAITING
+            // One attempt can also read votes several times, for the indexes under other tags with the same images.
+            let reads = reads_after_pause.entry((request.method.clone(), request.path.clone())).or_insert(0);
+            *reads += usize::from(process.has_paused());
+            (index.is_none() || Requests::Votes.includes(request))
+                && *reads >= READS_BEFORE_WAITING
                 && !process.injector.is_active()
                 && (!are_slow || start.elapsed() > *timeout)
         });
