@@ -197,11 +197,12 @@ fn copy_each_release([gitea, modules, runner, node, bwrap, buildkit, ..]: [&Path
         &format!("= \"{copy}\"\nnames = [\"{original}\"]"),
     );
     project.write("quorate.toml", &(policy + &rule));
-    for text in ["QUORATE_TO:", "QUORATE_PROMOTE_REF:"] {
-        let lines =
-            replace_printed(&read_printed_block("reference/promotion.md", text), "docker.io/acme/app", &copy);
-        project.write(WORKFLOW, &(project.read(WORKFLOW) + &lines));
-    }
+    let [before, after] = ["QUORATE_TO=", "QUORATE_PROMOTE_REF:"].map(|text| {
+        replace_printed(&read_printed_block("reference/promotion.md", text), "docker.io/acme/app", &copy)
+    });
+    let promote = "      - id: promote\n";
+    project
+        .write(WORKFLOW, &(replace_printed(&project.read(WORKFLOW), promote, &(before + promote)) + &after));
     let assert_latest_of_copy = |project: &ForgeProject<'_>, version: &str| {
         let copied = project.run(&["resolve", &format!("{copy}:latest")]).exits(0).stdout;
         assert_eq!(copied.trim(), project.resolve(version), "{version}");
