@@ -32,6 +32,47 @@ fn main() {
         let [plain, ours] = measure_next_release(nix2container, functions);
         println!("| {functions} functions | {plain:.2} s | {ours:.2} s | {:.2} |", ours / plain);
     }
+    measure_large_input();
+}
+
+/// A locked input with 50,000 files and 190 MB stands for nixpkgs.
+fn measure_large_input() {
+    let project = FlakeProject::new();
+    let env = &project.upstream.env;
+    for folder in 0..500 {
+        std::fs::create_dir_all(env.path(&format!("input/{folder}"))).unwrap();
+        for file in 0..100 {
+            env.write(&format!("input/{folder}/{file}.nix"), format!("{folder:04}{file:04}  ").repeat(380));
+        }
+    }
+    project.run_shell("tar -czf machine/input.tar.gz input; rm -r input");
+    let input = format!(
+        r#"large = {{ url = "file://{}"; flake = false; }};"#,
+        env.path("machine/input.tar.gz").display()
+    );
+
+    println!("\n| with a large input | time | processor time |\n|---|---|---|");
+    for (release, tag) in [("first", "v1.0.0"), ("later", "v1.1.0")] {
+        let packages =
+            format!(r#"app = image "echo ${{builtins.readFile "${{inputs.large}}/0/0.nix"}} >{tag}";"#);
+        project.write_flake_in(".", &input, &packages);
+        project.run_shell("cd origin; git add .; nix flake lock");
+        project.release(tag);
+
+        let (begun, busy) = (Instant::now(), read_busy_seconds());
+        project.rebuild(&[]).exits(0);
+        println!(
+            "| {release} release | {:.0} s | {:.0} s |",
+            begun.elapsed().as_secs_f64(),
+            read_busy_seconds() - busy
+        );
+    }
+}
+
+/// The processor time of the whole machine. The kernel does not add the time in a sandbox to that of its parent.
+fn read_busy_seconds() -> f64 {
+    let counters = std::fs::read_to_string("/proc/stat").unwrap();
+    counters.split_whitespace().skip(1).take(3).map(|ticks| ticks.parse::<f64>().unwrap() / 100.0).sum()
 }
 
 /// The median seconds of `nix build`, and of a whole run of `rebuild` with its vote.

@@ -15,11 +15,6 @@ let
   # A Nix path would copy the secret into the store, where every user can read it.
   secretFile = types.strMatching "/.+";
   hasLogin = cfg.registryAuthFile != null;
-  secretFiles = [
-    cfg.keyFile
-    "/var/lib/${name}/.docker/config.json"
-  ]
-  ++ lib.optional hasLogin cfg.registryAuthFile;
 in
 {
   options.services.quorate-rebuilder = {
@@ -107,9 +102,6 @@ in
           ++ cfg.extraArgs
         );
         LoadCredential = [ "key:${cfg.keyFile}" ] ++ lib.optional hasLogin "auth.json:${cfg.registryAuthFile}";
-        # A flake can read the files of this user, and `rebuild` only hides the copies of the credentials. The quotes allow
-        # spaces, and `-` allows a file that the service cannot see anyway.
-        InaccessiblePaths = map (file: builtins.toJSON "-${file}") secretFiles;
         User = name;
         StateDirectory = name;
         StateDirectoryMode = "0700";

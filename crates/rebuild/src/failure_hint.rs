@@ -25,7 +25,7 @@ const CAUSES: [(&[&str], &str); 3] = [
     ),
 ];
 /// Parts of Nix's messages in lower case, and the hint for their cause.
-const NIX_CAUSES: [(&[&str], &str); 8] = [
+const NIX_CAUSES: [(&[&str], &str); 9] = [
     FOREIGN_PROGRAM,
     (
         FOREIGN_SYSTEM_ERRORS,
@@ -51,6 +51,10 @@ const NIX_CAUSES: [(&[&str], &str); 8] = [
     (
         &["unexpected flake input attribute 'submodules'", "unexpected flake input attribute 'lfs'"],
         "`inputs.self` needs Nix 2.27 or later: upgrade Nix on this machine",
+    ),
+    (
+        &["git repository \"/", "repository 'file:", "path '//", "download 'file:"],
+        "a flake only sees its checkout, the programs of the machine and the files of Nix: allow another path with `--mount PATH`",
     ),
 ];
 const NETWORK_ERRORS: [&str; 9] = [

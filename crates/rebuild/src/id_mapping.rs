@@ -126,6 +126,18 @@ impl SubordinateIds {
     }
 }
 
+/// The start of a command line with which root becomes `nobody`. bubblewrap does not confine root, which can change the settings
+/// of the kernel.
+pub(crate) fn list_words_to_leave_root() -> [String; 5] {
+    [
+        "setpriv".into(),
+        format!("--reuid={NOBODY}"),
+        format!("--regid={NOBODY}"),
+        "--clear-groups".into(),
+        "--inh-caps=-all".into(),
+    ]
+}
+
 pub(crate) fn is_root() -> bool {
     geteuid().is_root()
 }

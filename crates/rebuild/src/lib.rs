@@ -11,7 +11,7 @@
 //!   sandbox          by a command
 //!   id_mapping       its users and groups
 //!   nix              by a flake, in a Nix store of its own
-//!   machine_view     hides the secrets from Nix, and lets it write only to its own folders
+//!   machine_view     shows Nix only what it needs, and lets it write only to its own folders
 //! programs, git      run git, Nix and the sandbox
 //! output             the folder of a build, read as untrusted input
 //! job_folder         recognises the folders of earlier jobs without a state

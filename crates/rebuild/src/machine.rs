@@ -124,13 +124,12 @@ impl BuildMachine {
         }
     }
 
-    /// Checks that the results of this machine may get a vote. `is_signing`: this run also has the key.
-    pub async fn check_for_votes(&self, is_signing: bool) -> Result<(), Error> {
-        if matches!(self.recipe, BuildRecipe::Command(_)) {
-            return Ok(());
+    /// Checks that the results of this machine may get a vote.
+    pub async fn check_for_votes(&self) -> Result<(), Error> {
+        match self.recipe {
+            BuildRecipe::Flake(_) => FlakeRecipe::check_version().await,
+            BuildRecipe::Command(_) => Ok(()),
         }
-        FlakeRecipe::check_version().await?;
-        if is_signing { FlakeRecipe::check_account() } else { Ok(()) }
     }
 
     /// Removes the paths that Nix may not use in this run, before any program reads them.

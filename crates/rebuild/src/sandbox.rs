@@ -12,7 +12,7 @@ use tokio::process::Command;
 
 use crate::build_log::find_missing_program;
 use crate::failure_hint::{find_sandbox_hint, mentions_unmapped_id};
-use crate::id_mapping::{IdMapping, NOBODY, is_root};
+use crate::id_mapping::{IdMapping, NOBODY, is_root, list_words_to_leave_root};
 use crate::machine_view::BindMount;
 use crate::output::{BuildFolder, to_result_variable};
 use crate::programs::{NETWORK_VARIABLES, command_with_umask, find_program, run_for_text};
@@ -114,7 +114,7 @@ pub struct Sandbox {
 }
 
 impl Sandbox {
-    fn readable_paths(&self) -> Vec<PathBuf> {
+    pub(crate) fn readable_paths(&self) -> Vec<PathBuf> {
         let settings = fs::read_dir("/etc").into_iter().flatten().flatten();
         let java =
             settings.filter(|entry| entry.file_name().to_string_lossy().starts_with(JAVA_SETTINGS_PREFIX));
@@ -298,16 +298,7 @@ impl Sandbox {
         }
 
         if is_root() {
-            let nobody = NOBODY.to_string();
-            sandbox.args([
-                "setpriv",
-                "--reuid",
-                &nobody,
-                "--regid",
-                &nobody,
-                "--clear-groups",
-                "--inh-caps=-all",
-            ]);
+            sandbox.args(list_words_to_leave_root());
         }
         sandbox.args(["unshare", "--user", "--map-root-user", "--mount"]).envs([SINGLE_USER_SETTING]);
         sandbox

@@ -44,7 +44,7 @@ pub(super) struct BuildMachineArgs {
     /// This includes the services on this machine.
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NETWORK")]
     network: bool,
-    /// Let the command read this path, such as a toolchain. May be repeated
+    /// Let the build read this path, such as a toolchain. May be repeated
     #[arg(long, value_name = "PATH", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_MOUNT")]
     mount: Vec<SeparatedList<PathBuf>>,
     /// Pass this environment variable to the command. May be repeated

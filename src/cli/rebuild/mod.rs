@@ -70,8 +70,8 @@ const USUAL_ROUND: Duration = Duration::from_mins(10);
 /// commit, compares the images, and votes if they are identical. Git, the policy and these options decide what is built,
 /// never a vote.
 ///
-/// A flake is built in the sandbox of Nix, a command in bubblewrap. Neither can read the key or the registry login. With
-/// `--key program:PATH`, a flake can read the files of that program.
+/// A flake or a command is built in bubblewrap. It sees its checkout and the programs of the machine, and neither the key nor the
+/// registry login.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -432,7 +432,7 @@ impl RebuildArgs {
             let messages = &PrintableLines(session);
             let is_building_half = self.build_only.is_some();
             machine.check(messages).await?;
-            machine.check_for_votes(!is_building_half && !self.dry_run).await?;
+            machine.check_for_votes().await?;
 
             if !self.dry_run {
                 let kept = KeptBuilds {

@@ -81,7 +81,7 @@ impl Project {
     /// From now on, `basement` gets another image for this version than CI got. Later commits are reproducible again.
     fn change_package(&self, version: &str) {
         let commit = self.upstream.git(&["rev-parse", &format!("v{version}")]);
-        let hook = format!("if [ $(git rev-parse HEAD) = {commit} ]; then cp ~/other.tar \"$RESULT\"; fi\n");
+        let hook = format!("if [ $(cat .git/HEAD) = {commit} ]; then cp ~/other.tar \"$RESULT\"; fi\n");
         self.upstream.env.write("hook", self.upstream.read("hook") + &hook);
     }
 

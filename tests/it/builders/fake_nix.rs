@@ -6,13 +6,17 @@ use quorate_support::upstream::UpstreamProject;
 pub(super) const IMAGE: &str = "origin/x86_64-linux.tar";
 /// Makes a script answer like Nix. If it is to build, it goes on with the file of the output in `$RESULT`. With
 /// `NIX_SANDBOX`, the machine cannot have a second store.
+/// An evaluation notes its checkout and its installable, with which the build of the derivation goes on.
 pub(crate) const NIX_PRELUDE: &str = r#"for last; do :; done
+cache=${XDG_CACHE_HOME-}; noted=${cache%/quorate-nix/*}/quorate-nix/tmp/evaluated
 case $3 in
 --version) echo "nix (Nix) ${NIX_FAKE_VERSION-2.34.0}"; exit ;;
 show-config) echo "sandbox = ${NIX_SANDBOX-true}"; exit ;;
-eval) test -z "${NIX_SANDBOX-}"; exit ;;
-path-info) test "$4" = --all || echo "{\"$last\": {\"narHash\": \"\", \"ultimate\": true}}"; exit ;;
-build) ;;
+eval) test -z "${NIX_SANDBOX-}" || exit
+  case $last in */derivation) printf '/nix/store/a.drv^out' >"$last"; printf '%s\n' "$PWD" "$4" >"$noted" ;; esac; exit ;;
+path-info) test "$4" != --all || { test ! -e "$noted" || echo /nix/store/a.drv; exit 0; }; echo "{\"$last\": {\"narHash\": \"\", \"ultimate\": true}}"; exit ;;
+build) case $4 in /nix/store/*) { read -r checkout; read -r installable; } <"$noted"; rm "$noted"
+  cd "$checkout"; set -- "$1" "$2" "$3" "$installable" ;; esac ;;
 *) exit ;;
 esac
 RESULT=${XDG_CACHE_HOME%/cache}/root/nix/store/image
@@ -26,7 +30,7 @@ cp "$(echo "$4" | cut -d. -f3).tar" "$RESULT"
 if [ -e "$HOME/hook" ]; then . "$HOME/hook"; fi"#;
 
 pub(crate) fn new_project() -> UpstreamProject {
-    let project = UpstreamProject { builds_flakes: true, ..UpstreamProject::new() };
+    let project = UpstreamProject::new();
     project.install_script("nix", &format!("{NIX_PRELUDE}\n{FAKE_BUILD}"));
     project.install_script("bwrap", FAKE_BWRAP);
     project.env.write("other.tar", build_image("amd64", "other").docker_archive());

@@ -234,7 +234,7 @@ fn a_late_tag_that_changes_the_image_is_built_again() {
     let project = new_project();
     let commit = publish_candidate(&project, "merged", "one");
     project.vote(&commit, MAIN_REF, IMAGE, &[]);
-    project.env.write("hook", "if git describe --tags; then cp ~/other.tar \"$RESULT\"; fi");
+    project.env.write("hook", "if git --git-dir=.git describe --tags; then cp ~/other.tar \"$RESULT\"; fi");
     assert_eq!(list_build_statuses(&project.rebuild(&["--ref", "main"]).exits(0)), ["main voted"]);
     project.git(&["tag", "v1.0.0"]);
     project.publish(&commit, &["other.tar"]);

@@ -1,8 +1,8 @@
 //! What `rebuild` refuses without an option, and how it recovers by itself.
 
 use quorate_bed::{Auth, Registry, RegistryOptions};
+use quorate_support::ProgramOutput;
 use quorate_support::upstream::{UpstreamProject, list_build_statuses};
-use quorate_support::{ProgramOutput, is_root};
 
 use super::fake_nix::{IMAGE, new_project, publish_and_vote, publish_candidate};
 
@@ -98,21 +98,6 @@ fn an_old_nix_builds_for_no_vote() {
     install("(Nix) 2.20.0");
     project.rebuild(&[]).exits(0);
     assert!(project.is_approved(&commit));
-}
-
-#[test]
-fn root_builds_no_flake_beside_its_key() {
-    let project = UpstreamProject { builds_flakes: false, ..new_project() };
-    let commit = publish_and_vote(&project, "v1.0.0");
-
-    project.rebuild(&["--dry-run"]).exits(0);
-    project.build_only(&["--state", "other"]).exits(0);
-    project.rebuild(&["--sign-only", "builds"]).exits(0);
-    assert!(project.is_approved(&commit));
-
-    // The group `dockerfiles` also runs this as root for other users.
-    let run = project.rebuild(&[]).exits(if is_root() { 2 } else { 0 });
-    assert_eq!(run.stderr.contains("root builds no flake"), is_root(), "{}", run.stderr);
 }
 
 #[test]

@@ -66,7 +66,7 @@ fn the_store_hooks_and_settings_that_a_flake_could_change_are_reset() {
     assert_eq!(count_planted(), 2);
 
     // Version 0.12.0 has this record.
-    project.env.write("state/quorate-nix/caches.json", project.read("state/quorate-nix/allowed-caches.json"));
+    project.env.write("state/quorate-nix/caches.json", project.read("state/quorate-nix/checked-caches.json"));
     project.install_script("reference-transaction", "touch ~/hook-ran");
     run_shell(
         &project,

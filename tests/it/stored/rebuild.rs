@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_support::upstream::list_build_statuses;
-use quorate_support::{ProgramOutput, SOURCE, run_git, without_root};
+use quorate_support::{ProgramOutput, SOURCE, run_git};
 
 use super::answers::TIME_IN_FUTURE;
 use super::generate::write_image;
@@ -39,7 +39,7 @@ fn rebuild_command(workspace: &Workspace, options: &str) -> Command {
          --on-branch any --platform amd64 --since any --min-free 0 -o json {options}"
     ));
     command.env("PATH", format!("{}:{}", bin.display(), std::env::var("PATH").unwrap()));
-    without_root(command)
+    command
 }
 
 /// Writes the git repository, the candidates, the state and the work list. `services` are the options for signing.

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_support::flake_project::find_folder_of_nix;
 use quorate_support::git_server::GitServer;
 use quorate_support::peers::process::path_with_programs;
 use quorate_support::peers::project::run_successfully;
@@ -51,6 +52,7 @@ impl NixMachines {
             // The tests reach no cache, and need little disk space.
             ("QUORATE_REBUILD_CACHE", "none".into()),
             ("QUORATE_MIN_FREE", "1".into()),
+            ("QUORATE_MOUNT", find_folder_of_nix().into()),
         ]);
 
         let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Open);

@@ -3,6 +3,7 @@
 mod disk_space;
 mod flake;
 mod isolation;
+mod lasting_store;
 mod machines;
 mod sources;
 mod store;
@@ -25,6 +26,7 @@ pub(crate) const COPY: &str = "cp image.tar \"$RESULT\"";
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let mut trials = flake::trials(peers);
     trials.extend(store::trials(peers));
+    trials.extend(lasting_store::trials(peers));
     trials.extend(machines::trials(peers));
     trials.extend(isolation::trials(peers));
     trials.extend(sources::trials(peers));

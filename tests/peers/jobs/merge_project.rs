@@ -7,6 +7,7 @@ use std::process::Command;
 
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, RegistryOptions, client, keyless_root};
+use quorate_support::flake_project::find_folder_of_nix;
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::{GITHUB_ISSUER, ProgramOutput, clean_command, without_root};
 use serde_json::json;
@@ -126,6 +127,7 @@ impl<'a> MergeProject<'a> {
         );
         checkout.environment.extend(variables);
         checkout.environment.push(("QUORATE_REBUILD_CACHE", "none".to_owned()));
+        checkout.environment.push(("QUORATE_MOUNT", find_folder_of_nix().display().to_string()));
         // Nix cannot create its database from two jobs at once.
         self.run_script("nix store ping").exits(0);
     }
@@ -254,7 +256,8 @@ impl<'a> MergeProject<'a> {
     /// Saves the script `run` that the installer of a page writes, in a folder next to the checkout. `tests/peers/systemd`
     /// runs its other steps, which need root.
     pub(super) fn write_builder_script(&self, folder: &str, printed: &str) {
-        let print = printed.replace("sudo sh install.sh\n", "");
+        // The service could not see the gate's Nix, but this builder can.
+        let print = format!("unset QUORATE_MOUNT\n{}", printed.replace("sudo sh install.sh\n", ""));
         let steps = "mkdir files; write_files; folder=absent; prepare_run; cp files/* .";
         self.run_script(&format!(
             "cd ../{folder}\n{print}sed -i '$c {steps}' install.sh; sh install.sh; rm -r files"

@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::upstream::UpstreamProject;
@@ -74,7 +74,7 @@ impl FlakeProject {
         for (name, folder) in [("STORE", "store"), ("STATE", "var"), ("LOG", "log"), ("CONF", "conf")] {
             command.env(format!("NIX_{name}_DIR"), self.upstream.env.path("nix").join(folder));
         }
-        command.env("NIX_CONFIG", &self.nix_config);
+        command.env("NIX_CONFIG", &self.nix_config).env("QUORATE_MOUNT", find_folder_of_nix());
         command.env("QUORATE_REBUILD_CACHE", "none").env("QUORATE_BUILD_PLATFORM", OWN_PLATFORM.1);
         command
     }
@@ -136,6 +136,13 @@ impl FlakeProject {
         check.current_dir(env.path("origin")).env("QUORATE_REBUILD_STATE", env.path("state"));
         ProgramOutput::from_command(&mut check)
     }
+}
+
+/// The installation of the Nix on `PATH`, for `--mount`. A newer Nix is in the cache of the gate, with its libraries.
+pub fn find_folder_of_nix() -> PathBuf {
+    let path = std::env::var_os("PATH").unwrap();
+    let nix = std::env::split_paths(&path).find_map(|folder| folder.join("nix").canonicalize().ok());
+    nix.unwrap().ancestors().nth(2).unwrap().to_owned()
 }
 
 /// A named pipe. While the result is open, other programs open the pipe without waiting.

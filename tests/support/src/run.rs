@@ -53,8 +53,8 @@ pub fn variables_of(command: &Command) -> impl Iterator<Item = (&OsStr, &OsStr)>
     command.get_envs().filter_map(|(name, value)| Some((name, value?)))
 }
 
-/// The start of a command line that leaves the account of root, which builds no flake for a vote. In its user namespace, the
-/// files of the test belong to the other account.
+/// The start of a command line that leaves the account of root. In its user namespace, the files
+/// of the test belong to the other account.
 pub const LEAVE_ROOT: [&str; 4] = ["unshare", "--user", "--map-user=65534", "--map-group=65534"];
 
 pub fn is_root() -> bool {

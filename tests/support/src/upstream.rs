@@ -9,7 +9,7 @@ use crate::{AMD64, ProgramOutput, SOURCE, TestEnv, run_git, without_root};
 
 pub struct UpstreamProject {
     pub env: TestEnv,
-    /// Whether the rebuilder needs an account other than root.
+    /// Whether real Nix builds. Its store and its pipes in the folder of the test need one account for both builders.
     pub builds_flakes: bool,
 }
 

@@ -14,6 +14,7 @@ use quorate_system::files;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 
+use super::content_hashes::find_forged_path;
 use super::folder::{NixFolder, UNCHECKED_FILE};
 use super::store::{NixStore, StorePathInfo};
 use crate::unwritable_path_error;
@@ -33,26 +34,34 @@ pub(super) fn is_unchecked(folder: &NixFolder) -> bool {
     !files::is_absent(&marker_path(folder))
 }
 
-/// Checks the store after a build, and empties it if the build has changed a complete path.
+/// Checks the store after a build, and empties it if the build has changed a complete path, or has admitted a forged one.
+/// Returns that forged path.
 ///
 /// `links_input_files`: Nix makes hard links of inputs that are one file, which also changes their `ctime`.
 pub(super) async fn remove_store_if_changed(
     store: &NixStore<'_>,
     links_input_files: bool,
     messages: &dyn Messages,
-) -> Result<(), Error> {
+) -> Result<Option<String>, Error> {
     if !is_unchecked(&store.folder) {
-        return Ok(());
+        return Ok(None);
     }
 
-    if let Err(error) = check_touched_paths(store, links_input_files).await {
-        messages.warn(&format!("the Nix store of `rebuild` is emptied: {}", error.to_string_with_causes()));
+    let checked = check_touched_paths(store, links_input_files).await;
+    let problem = match &checked {
+        Ok(forged) => forged.as_ref().map(|path| format!("`{path}` does not have its content hash")),
+        Err(error) => Some(error.to_string_with_causes()),
+    };
+    if let Some(problem) = problem {
+        messages.warn(&format!("the Nix store of `rebuild` is emptied: {problem}"));
         store.folder.remove_store(messages)?;
     }
-    fs::remove_file(marker_path(&store.folder)).map_err(unwritable_path_error(store.folder.path()))
+
+    fs::remove_file(marker_path(&store.folder)).map_err(unwritable_path_error(store.folder.path()))?;
+    Ok(checked.ok().flatten())
 }
 
-async fn check_touched_paths(store: &NixStore<'_>, links_input_files: bool) -> Result<(), Error> {
+async fn check_touched_paths(store: &NixStore<'_>, links_input_files: bool) -> Result<Option<String>, Error> {
     let unreadable = |error| Error::undecided("it cannot be read").caused_by(error);
     let begun = read_change_time(&marker_path(&store.folder).metadata().map_err(unreadable)?);
 
@@ -65,17 +74,22 @@ async fn check_touched_paths(store: &NixStore<'_>, links_input_files: bool) -> R
     }
 
     let paths: Vec<String> = touched.keys().cloned().collect();
-    for (path, info) in store.query_paths(&paths).await? {
-        let top = store.locate(Path::new(&path)).symlink_metadata().map_err(unreadable)?;
-        let is_late = touched.get(&path).is_some_and(|changed| is_after_registration(*changed, &info));
+    let entries = store.query_paths(&paths).await?;
+    if let Some(forged) = find_forged_path(store, &entries).await? {
+        return Ok(Some(forged.to_owned()));
+    }
+
+    for (path, info) in &entries {
+        let top = store.locate(Path::new(path)).symlink_metadata().map_err(unreadable)?;
+        let is_late = touched.get(path).is_some_and(|changed| is_after_registration(*changed, info));
         // A path from another store, such as `ssh-ng://`, keeps the time of its registration there.
-        let has_foreign_time = top.created().is_ok_and(|created| is_after_registration(created, &info));
+        let has_foreign_time = top.created().is_ok_and(|created| is_after_registration(created, info));
 
         if is_late && !has_foreign_time && (top.is_dir() || !links_input_files) {
             return Err(Error::undecided(format!("a build has changed `{path}`")));
         }
     }
-    store.run_for_paths(&["--verify-path"], &paths).await.map(drop)
+    store.run_for_paths(&["--verify-path"], &paths).await.map(|_| None)
 }
 
 fn is_after_registration(time: SystemTime, info: &StorePathInfo) -> bool {

@@ -5,9 +5,7 @@ use std::path::{Path, PathBuf};
 use quorate_system::process::keep_only_variables;
 use tokio::process::Command;
 
-use crate::machine_view::MachineView;
 use crate::programs::{NETWORK_VARIABLES, command_with_umask};
-use crate::sandbox::Sandbox;
 
 pub(super) const FEATURE_OPTIONS: [&str; 2] = ["--extra-experimental-features", "nix-command flakes"];
 
@@ -17,18 +15,15 @@ pub(super) fn store_directory() -> PathBuf {
     named.map_or_else(|| PathBuf::from("/nix/store"), PathBuf::from)
 }
 
-/// The program `nix`, with the settings of the machine.
-pub(super) fn nix_command_without_store(sandbox: Option<&Sandbox>) -> Command {
-    let view = sandbox.map(|sandbox| MachineView { secrets: &sandbox.secrets, ..MachineView::default() });
-    let mut nix = command_without_secrets("nix", view);
+/// The program `nix`, with the settings of the machine, for a command that reads no flake and no store.
+pub(super) fn nix_command_without_store() -> Command {
+    let mut nix = without_secrets(command_with_umask("nix"));
     nix.args(FEATURE_OPTIONS);
     nix
 }
 
-/// Nix evaluates a flake outside of its sandbox, and copies each local file that the flake fetches to the store. A derivation
-/// can read variables of Nix through `impureEnvVars`.
-pub(super) fn command_without_secrets(program: &str, view: Option<MachineView<'_>>) -> Command {
-    let mut command = view.map_or_else(|| command_with_umask(program), |view| view.to_command(program));
+/// A derivation can read variables of Nix through `impureEnvVars`.
+pub(super) fn without_secrets(mut command: Command) -> Command {
     keep_only_variables(&mut command, |name| {
         name.starts_with("NIX_")
             || name.starts_with("XDG_")

@@ -7,19 +7,21 @@ use std::path::Path;
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::nix::Installable;
-use quorate_types::oci::NixSystem;
 use quorate_types::printed_command::quote_for_shell;
 use tokio::process::Command;
 
 use super::NO_FLAKE_HINT;
+use super::handover::hand_over;
 use super::machine_store::{CheckedInputs, foreign_path_error};
+use super::needed_files::list_git_logins;
 use super::store::{NixStore, StoreKind};
 use crate::build_log::read_nix_error;
 use crate::failure_hint::find_nix_hint;
 use crate::git::{isolated_git_command_in, read_git_records, read_git_text};
 use crate::log_writer::{run_logged, run_logged_in_full};
 use crate::machine::{BuildAttempt, BuildOrder};
-use crate::output::BuildFolder;
+use crate::machine_view::give_to_user_of_view;
+use crate::output::{BuildFolder, read_marker};
 use crate::programs::run_for_text;
 use crate::unwritable_path_error;
 
@@ -27,6 +29,30 @@ use crate::unwritable_path_error;
 const MAX_LOG_LINE_BYTES: u64 = 64 << 10;
 /// An old Nix would run the user's filter for Git LFS. A current one gives the flake the pointer files.
 const WITHOUT_LFS_FILTER: [(&str, &str); 2] = [("filter.lfs.process", ""), ("filter.lfs.required", "false")];
+
+/// Like `nix build`, this takes the output that the attribute selects, or else `out`.
+const PRINT_DERIVATION: &str =
+    r#"p: p.drvPath + "^" + (if p.outputSpecified or false then p.outputName else "out")"#;
+
+/// The settings of the git that Nix runs in a checkout.
+pub(super) struct PreparedCheckout(Vec<(String, String)>);
+
+impl PreparedCheckout {
+    /// `is_isolated`: whether Nix runs in a sandbox. Git refuses a repository of another user.
+    pub(super) async fn prepare(
+        installable: &Installable,
+        folder: &BuildFolder,
+        is_isolated: bool,
+    ) -> Result<Self, Error> {
+        let checkout = folder.source_folder();
+        let mut settings = point_at_submodules(installable, &checkout).await?;
+        settings.extend(WITHOUT_LFS_FILTER.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        if is_isolated {
+            give_to_user_of_view(&checkout).map_err(unwritable_path_error(&checkout))?;
+        }
+        Ok(Self(settings))
+    }
+}
 
 /// One build of an output in one store.
 #[derive(Clone)]
@@ -36,10 +62,10 @@ pub(super) struct FlakeBuild<'a> {
     written: &'a Installable,
     installable: Installable,
     folder: &'a BuildFolder,
-    system: NixSystem,
     may_build_remotely: bool,
-    /// The settings of the git that Nix runs.
-    git_settings: Vec<(String, String)>,
+    checkout: &'a PreparedCheckout,
+    /// `DERIVATION^OUTPUT`, once another store has evaluated the flake.
+    derivation: Option<String>,
 }
 
 impl<'a> FlakeBuild<'a> {
@@ -48,29 +74,21 @@ impl<'a> FlakeBuild<'a> {
         written: &'a Installable,
         order: &BuildOrder<'_>,
         folder: &'a BuildFolder,
-    ) -> Result<Self, Error> {
-        let mut git_settings = point_at_submodules(written, &folder.source_folder()).await?;
-        git_settings.extend(WITHOUT_LFS_FILTER.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        checkout: &'a PreparedCheckout,
+    ) -> Self {
         let installable = written.for_system(order.system);
         // In a build that is compared with another build of this machine, a remote builder would return its stored output.
         let may_build_remotely = order.job.is_some() && order.attempt != BuildAttempt::Second;
-        let build = Self {
-            store,
-            written,
-            installable,
-            folder,
-            system: order.system,
-            may_build_remotely,
-            git_settings,
-        };
+        let build =
+            Self { store, written, installable, folder, may_build_remotely, checkout, derivation: None };
 
         if let Some(installable) = written.as_nested_package(order.system) {
             let nested = Self { installable, ..build.clone() };
             if run_for_text(nested.flake_command("eval").args(["--apply", "_: null"])).await.is_ok() {
-                return Ok(nested);
+                return nested;
             }
         }
-        Ok(build)
+        build
     }
 
     pub(super) fn store(&self) -> &'a NixStore<'a> {
@@ -82,6 +100,26 @@ impl<'a> FlakeBuild<'a> {
         let mut evaluate = self.flake_command("eval");
         evaluate.args(["--raw", "--apply", "output: output.drvPath"]);
         evaluate
+    }
+
+    /// Evaluates the output, and returns its build in the lasting store. That build evaluates nothing, and sees no checkout.
+    pub(super) async fn move_to(&self, lasting: &'a NixStore<'a>) -> Result<Self, Error> {
+        let (log, file) = (self.folder.log_path(), self.store.temporary_folder.join("derivation"));
+        let mut evaluate = self.flake_command("eval");
+        evaluate.args(["--apply", PRINT_DERIVATION, "--write-to"]).arg(&file);
+        run_logged(&mut evaluate, &log).await.map_err(|error| self.add_hint(error))?;
+
+        let paths =
+            Box::pin(hand_over(self.store, lasting, &log)).await.map_err(|error| self.add_hint(error))?;
+        let is_handed_over = |text: &String| {
+            text.split_once('^').is_some_and(|(derivation, output)| {
+                paths.contains(derivation) && output.chars().all(|c| c.is_ascii_alphanumeric())
+            })
+        };
+        let derivation = read_marker(&file).filter(is_handed_over).ok_or_else(|| {
+            Error::undecided(format!("the evaluation of `{}` has given no derivation", self.installable))
+        })?;
+        Ok(Self { store: lasting, derivation: Some(derivation), ..self.clone() })
     }
 
     /// Builds the output, and returns its store path.
@@ -163,7 +201,10 @@ impl<'a> FlakeBuild<'a> {
     /// Returns the store path of the output. A link keeps it in the store until the build has ended.
     async fn run_nix_build(&self, options: &[&str]) -> Result<String, Error> {
         let link = self.store.output_link();
-        let mut build = self.flake_command("build");
+        let mut build = match &self.derivation {
+            Some(derivation) => self.store.nix_command(&["build", derivation]),
+            None => self.flake_command("build"),
+        };
         build.args(options).arg("--out-link").arg(&link);
         run_logged(&mut build, &self.folder.log_path()).await.map_err(|error| self.add_hint(error))?;
 
@@ -191,15 +232,13 @@ impl<'a> FlakeBuild<'a> {
     }
 
     fn flake_command(&self, subcommand: &str) -> Command {
-        let mut nix = self.store.nix_command(&[subcommand, &self.installable.to_string()]);
-        nix.current_dir(self.folder.source_folder()).envs(to_git_variables(&self.git_settings));
+        let readable = [list_git_logins(), vec![self.folder.source_folder()]].concat();
+        let mut nix = NixStore { readable, ..self.store.clone() }
+            .nix_command(&[subcommand, &self.installable.to_string()]);
+        nix.current_dir(self.folder.source_folder()).envs(to_git_variables(&self.checkout.0));
         // A cached evaluation can depend on outputs that were deleted since.
         nix.args(["--no-update-lock-file", "--no-eval-cache"]);
         nix.args(["--option", "accept-flake-config", "false", "--option", "pure-eval", "true"]);
-        if self.store.kind == StoreKind::Own {
-            // Nix only compares the name, and the kernel starts the emulator. The first `extra-` keeps the owner's list.
-            nix.args(["--option", "extra-extra-platforms", self.system.as_str()]);
-        }
         if !self.may_build_remotely {
             nix.args(["--option", "builders", ""]);
         }

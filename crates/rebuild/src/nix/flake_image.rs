@@ -52,7 +52,8 @@ pub(super) async fn collect_image(
         && !is_expected_json(&stored, order)
         && export_layers(store, &stored, folder).await?;
     let copy = if is_program || is_exported { folder.store_output_path() } else { folder.image_path() };
-    run_for_text(store.isolated_command("cp", copy.parent()).arg("-RP").args([&stored, &copy])).await?;
+    let copier = NixStore { writable: Vec::from_iter(copy.parent().map(Path::to_owned)), ..store.clone() };
+    run_for_text(copier.isolated_command("cp").arg("-RP").args([&stored, &copy])).await?;
 
     if target != output && output.parent() == Some(&store_directory()) {
         keep_link_if_expected(&store.locate(output), order, folder)?;

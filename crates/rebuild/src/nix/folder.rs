@@ -15,9 +15,11 @@ use crate::removal::discard_folder;
 use crate::unwritable_path_error;
 
 /// The record of all caches from which the folder may have paths. Without it, nothing in the folder is used.
-const CACHES_FILE: &str = "allowed-caches.json";
-/// The name of that record before version 0.13.0, when a flake could write to the whole folder. Such a version writes it
-/// again after a downgrade.
+const CACHES_FILE: &str = "checked-caches.json";
+/// The name of that record until version 0.16.0, when an evaluation could write to the store. Such a version writes it again
+/// after a downgrade.
+const UNCHECKED_CACHES_FILE: &str = "allowed-caches.json";
+/// Its name before version 0.13.0, when a flake could write to the whole folder.
 const FORMER_CACHES_FILE: &str = "caches.json";
 /// The record of the outputs that `rebuild` has built in the store of the machine, with their narHashes.
 pub(super) const OUTPUTS_FILE: &str = "outputs.json";
@@ -27,6 +29,9 @@ const STORE_FOLDER: &str = "root";
 const CACHE_FOLDER: &str = "cache";
 const DATA_FOLDER: &str = "data";
 const TEMPORARY_FOLDER: &str = "tmp";
+const EVALUATION_FOLDER: &str = "evaluation";
+const HANDOVER_FOLDER: &str = "handover";
+const OLD_STORE_FOLDER: &str = "old";
 const REMOVED_STORE_FOLDER: &str = "removed";
 
 /// The folder `quorate-nix` in the state folder, or in the scratch folder of a second build.
@@ -62,6 +67,25 @@ impl NixFolder {
             .map(|path| self.store_root().join(path))
     }
 
+    pub(super) fn has_database(&self) -> bool {
+        self.store_root().join("nix/var/nix/db/db.sqlite").exists()
+    }
+
+    /// The store and the caches of one evaluation, which are removed after its build.
+    pub(super) fn of_evaluation(&self) -> Self {
+        Self(self.0.join(EVALUATION_FOLDER))
+    }
+
+    /// The files in which an evaluation passes its paths on.
+    pub(super) fn handover_folder(&self) -> PathBuf {
+        self.0.join(HANDOVER_FOLDER)
+    }
+
+    /// The store of version 0.16.0, which only supplies signed paths and paths with a content hash.
+    pub(super) fn of_old_store(&self) -> Self {
+        Self(self.0.join(OLD_STORE_FOLDER))
+    }
+
     /// The folder in which Nix looks for the settings of flakes that a user has accepted. It is never created.
     pub(super) fn data_folder(&self) -> PathBuf {
         self.0.join(DATA_FOLDER)
@@ -83,20 +107,35 @@ impl NixFolder {
             former.remove_store_and_records(messages)?;
         }
 
-        let is_from_earlier_version = !files::is_absent(&self.0.join(FORMER_CACHES_FILE));
+        let has_file = |name| !files::is_absent(&self.0.join(name));
+        let is_from_earlier_version = has_file(FORMER_CACHES_FILE) || has_file(UNCHECKED_CACHES_FILE);
         let earlier: Option<AllowedCaches> =
             self.read_record(CACHES_FILE).filter(|_| !is_from_earlier_version);
-        if !earlier.as_ref().is_some_and(|earlier| caches.includes(earlier)) {
+
+        if has_file(UNCHECKED_CACHES_FILE) && !has_file(FORMER_CACHES_FILE) && self.has_database() {
+            self.keep_as_old_store(messages)?;
+        } else if !earlier.as_ref().is_some_and(|earlier| caches.includes(earlier)) {
             self.remove(messages)?;
         }
         if earlier.as_ref() == Some(caches) { Ok(()) } else { self.write_record(CACHES_FILE, caches) }
+    }
+
+    fn keep_as_old_store(&self, messages: &dyn Messages) -> Result<(), Error> {
+        self.remove_entries(&[CACHES_FILE, OLD_STORE_FOLDER], messages)?;
+        let old = self.of_old_store();
+        fs::create_dir(old.path())
+            .and_then(|()| fs::rename(self.store_root(), old.store_root()))
+            .map_err(unwritable_path_error(old.path()))?;
+        self.remove_store_and_records(messages)?;
+        self.remove_entries(&[UNCHECKED_CACHES_FILE], messages)
     }
 
     /// Removes what `rebuild` has put into the folder.
     ///
     /// The record of the caches is removed first, so that no run uses what an interrupted removal has left.
     pub(super) fn remove(&self, messages: &dyn Messages) -> Result<(), Error> {
-        self.remove_entries(&[CACHES_FILE, DATA_FOLDER, TEMPORARY_FOLDER], messages)?;
+        self.remove_entries(&[CACHES_FILE, UNCHECKED_CACHES_FILE], messages)?;
+        self.remove_entries(&[DATA_FOLDER, TEMPORARY_FOLDER, EVALUATION_FOLDER, OLD_STORE_FOLDER], messages)?;
         self.remove_store_and_records(messages)
     }
 

@@ -7,19 +7,21 @@ use quorate_types::error::Error;
 
 use super::command::{nix_command_without_store, store_directory};
 use super::sandbox_paths::parse_sandbox_paths;
-use crate::id_mapping::is_root;
+use super::version::NixVersion;
 use crate::programs::run_for_text;
 
 #[derive(Debug)]
 pub(super) struct NixInstallation {
     /// The output of `nix show-config`.
     settings: String,
+    pub(super) version: NixVersion,
 }
 
 impl NixInstallation {
     pub(super) async fn detect() -> Result<Self, Error> {
-        let settings = run_for_text(nix_command_without_store(None).arg("show-config")).await?;
-        Ok(Self { settings })
+        let settings = run_for_text(nix_command_without_store().arg("show-config")).await?;
+        let version = NixVersion::parse(&run_for_text(nix_command_without_store().arg("--version")).await?);
+        Ok(Self { settings, version })
     }
 
     /// `None` if this version does not know the setting.
@@ -46,15 +48,13 @@ impl NixInstallation {
             .collect()
     }
 
-    /// As root, Nix reserves a build user with a lock in the folders of the machine, whichever store it builds in.
-    pub(super) fn list_user_lock_folders(&self) -> Vec<PathBuf> {
-        let has_group = self.find_setting("build-users-group").is_some_and(|group| !group.is_empty());
-        let allocates_ids = self.find_setting("auto-allocate-uids") == Some("true");
-        let folders = [("userpool", has_group), ("userpool2", allocates_ids)].into_iter();
-        folders
-            .filter(|(_, is_used)| *is_used && is_root())
-            .map(|(name, _)| state_directory().join(name))
-            .collect()
+    /// The files that the settings name.
+    pub(super) fn list_named_files(&self) -> impl Iterator<Item = PathBuf> {
+        let of_steps = parse_sandbox_paths(self.find_setting("sandbox-paths").unwrap_or_default());
+        let of_steps = of_steps.map(|(_, file)| file).filter(|file| !file.starts_with("/dev/"));
+        let of_downloads =
+            ["netrc-file", "ssl-cert-file"].into_iter().filter_map(|name| self.find_setting(name));
+        of_steps.chain(of_downloads).map(PathBuf::from)
     }
 
     /// The devices that Nix passes on to the steps of a build.
@@ -63,6 +63,13 @@ impl NixInstallation {
         let devices = files.map(|(_, file)| file).filter(|file| file.starts_with("/dev/"));
         devices.chain(["/dev/kvm"]).map(PathBuf::from).collect()
     }
+}
+
+/// The socket of the machine's Nix daemon, if it has one.
+pub(super) fn find_daemon_socket() -> Option<PathBuf> {
+    let named = std::env::var_os("NIX_DAEMON_SOCKET_PATH").map(PathBuf::from);
+    Some(named.unwrap_or_else(|| state_directory().join("daemon-socket/socket")))
+        .filter(|socket| socket.exists())
 }
 
 fn state_directory() -> PathBuf {
@@ -84,7 +91,7 @@ mod tests {
             fs::write(&file, machines).unwrap();
             let value = value.replace("FILE", file.path().to_str().unwrap());
             let settings = format!("builders-use-substitutes = false\nbuilders = {value}\n");
-            NixInstallation { settings }.has_remote_builders()
+            NixInstallation { settings, version: NixVersion::parse("") }.has_remote_builders()
         };
         assert!(has_builders("ssh://arm aarch64-linux", ""));
         assert!(has_builders("@FILE.missing ; @FILE", "# arm\nssh://arm"));

@@ -3,14 +3,17 @@
 //! ```text
 //! recipe             which output is built, and in which store
 //! flake_build        runs `nix build`
+//! handover           brings the derivations of an evaluation into the lasting store
 //! flake_image        makes an image of the output
 //! store_links        follows an output that is a link
 //! installation       the settings of Nix
 //! version            the versions that build for no vote
 //! folder             the store and the caches of Nix, below the state folder
 //! command            starts Nix without secrets
+//! needed_files       the settings, programs and logins that Nix can read
 //! store              runs Nix on one store, with only the allowed caches
 //! changed_paths      finds a build that has written to its inputs
+//! content_hashes     finds a path with a false content address
 //! sandbox_paths      the emulators of the machine, for a build in another store
 //! store_location     Nix before 2.27 shows a flake where the store is
 //! store_choice       whether this machine can have a store of its own
@@ -19,11 +22,14 @@
 
 mod changed_paths;
 mod command;
+mod content_hashes;
 mod flake_build;
 mod flake_image;
 mod folder;
+mod handover;
 mod installation;
 mod machine_store;
+mod needed_files;
 mod recipe;
 mod sandbox_paths;
 mod store;
@@ -32,9 +38,12 @@ mod store_links;
 mod store_location;
 mod version;
 
+use std::path::PathBuf;
+
 pub use recipe::FlakeRecipe;
 use serde::{Deserialize, Serialize};
 pub use store_location::LocationEffect;
+use url::Url;
 
 pub const NIXOS_CACHE: &str = "https://cache.nixos.org/";
 const NIXOS_CACHE_KEY: &str = "cache.nixos.org-1:6NCHdD59X431o0gWypbMrAURkbJ16ZPMQFGspcDShjY=";
@@ -62,6 +71,13 @@ impl AllowedCaches {
     fn includes(&self, other: &Self) -> bool {
         other.urls.iter().all(|url| self.urls.contains(url))
             && other.keys.iter().all(|key| self.keys.contains(key))
+    }
+
+    /// The folders of the caches on this machine.
+    fn list_folders(&self) -> impl Iterator<Item = PathBuf> {
+        self.urls
+            .iter()
+            .filter_map(|url| Url::parse(url).ok().filter(|url| url.scheme() == "file")?.to_file_path().ok())
     }
 
     /// Whether the owner has named a key. It may belong to a remote builder.

@@ -11,19 +11,20 @@ use quorate_types::oci::NixSystem;
 use tokio::sync::OnceCell;
 
 use super::changed_paths::{is_unchecked, mark_as_unchecked, remove_store_if_changed};
-use super::command::{nix_command_without_store, store_directory};
-use super::flake_build::FlakeBuild;
+use super::command::{FEATURE_OPTIONS, nix_command_without_store, store_directory, without_secrets};
+use super::flake_build::{FlakeBuild, PreparedCheckout};
 use super::flake_image::collect_image;
 use super::folder::NixFolder;
 use super::installation::NixInstallation;
+use super::needed_files::list_files_of_nix;
 use super::sandbox_paths::SandboxPaths;
-use super::store::{NixStore, StoreKind};
+use super::store::{EarlierStore, NixStore, StoreKind};
 use super::store_choice::StoreChoice;
 use super::store_location::{LocationEffect, find_location_effect, try_mounted_store};
 use super::version::NixVersion;
 use super::{AllowedCaches, NO_FLAKE_HINT};
-use crate::id_mapping::is_root;
 use crate::machine::{BuildAttempt, BuildOrder};
+use crate::machine_view::MachineView;
 use crate::output::BuildFolder;
 use crate::programs::run_for_text;
 use crate::removal::discard_folder;
@@ -53,14 +54,13 @@ impl FlakeRecipe {
     /// The settings that can change the result of a build. Earlier versions wrote another first word. Their results are not used,
     /// because an old Nix or a flake may have changed them.
     pub(crate) fn describe_settings(&self) -> String {
-        format!("CheckedFlake({:?}, {:?}, {})", self.caches.urls, self.caches.keys, self.installables)
+        format!("SeparateFlake({:?}, {:?}, {})", self.caches.urls, self.caches.keys, self.installables)
     }
 
     /// Refuses a Nix with which each flake can run programs, and change later builds.
     pub(crate) async fn check_version() -> Result<(), Error> {
         require_nix()?;
-        let version =
-            NixVersion::parse(&run_for_text(nix_command_without_store(None).arg("--version")).await?);
+        let version = NixVersion::parse(&run_for_text(nix_command_without_store().arg("--version")).await?);
         if !version.uses_git_archive() {
             return Ok(());
         }
@@ -70,28 +70,31 @@ impl FlakeRecipe {
         .hint("put Nix 2.27 or later first on this account's PATH"))
     }
 
-    /// Bubblewrap does not confine root, which can change the settings of the kernel. Build users only help against the steps of
-    /// a build, and not against programs that an evaluation starts.
-    pub(crate) fn check_account() -> Result<(), Error> {
-        if !is_root() {
-            return Ok(());
-        }
-        Err(Error::invalid_request("root builds no flake in a run that signs, because the flake could read the key").hint(
-            "run `rebuild` in an account of its own. Or use two containers: `--build-only DIR` without the key, then `--sign-only DIR`",
-        ))
-    }
-
-    /// Checks that this machine can hide the key from Nix.
+    /// Checks that this machine can hide its files from Nix, and that Nix starts without them.
     pub(crate) async fn check_isolation(sandbox: &Sandbox) -> Result<(), Error> {
         require_nix()?;
         require_program("bwrap", "bubblewrap")?;
-        run_for_text(nix_command_without_store(Some(sandbox)).arg("--version")).await.map(drop).map_err(
-            |error| {
-                Error::invalid_request("this machine cannot hide the key from a flake")
-                    .caused_by(error)
-                    .hint(describe_namespace_fix())
-            },
-        )
+        let view = MachineView {
+            readable: list_files_of_nix(sandbox),
+            secrets: &sandbox.secrets,
+            ..MachineView::default()
+        };
+        let Err(error) =
+            run_for_text(without_secrets(view.to_command("nix")).args(FEATURE_OPTIONS).arg("--version"))
+                .await
+        else {
+            return Ok(());
+        };
+
+        Err(if run_for_text(without_secrets(view.to_command("cp")).arg("--version")).await.is_ok() {
+            Error::invalid_request("Nix does not start in the sandbox")
+                .caused_by(error)
+                .hint("if Nix is installed outside of /usr and /nix, add its folder with `--mount PATH`")
+        } else {
+            Error::invalid_request("this machine cannot hide the key from a flake")
+                .caused_by(error)
+                .hint(describe_namespace_fix())
+        })
     }
 
     /// The output of the flake for one image, as it was written.
@@ -135,6 +138,7 @@ impl FlakeRecipe {
 
     /// A Nix that is stopped leaves the files of its steps behind.
     pub(crate) fn remove_temporary_files(&self, messages: &dyn Messages) -> Result<(), Error> {
+        discard_folder(self.folder.of_evaluation().path(), messages)?;
         discard_folder(&self.temporary_folder(), messages)
     }
 
@@ -151,6 +155,10 @@ impl FlakeRecipe {
         messages: &dyn Messages,
     ) -> Result<(), Error> {
         self.remove_temporary_files(messages)?;
+
+        if count_missing_bytes(self.folder.path()) > 0 {
+            discard_folder(self.folder.of_old_store().path(), messages)?;
+        }
 
         let missing = count_missing_bytes(self.folder.path());
         if missing > 0 && !files::is_absent(&self.folder.store_root()) {
@@ -183,33 +191,78 @@ impl FlakeRecipe {
     ) -> Result<Option<LocationEffect>, Error> {
         let choice = self.choose_store(order, sandbox, messages).await?;
         self.reset_temporary_folder(messages)?;
-        let first_store = NixStore {
+        let checkout = PreparedCheckout::prepare(installable, folder, sandbox.is_some()).await?;
+        let build = ImageBuild { choice, installable, order, folder, checkout: &checkout };
+
+        // A store also passes on the outputs of content-addressed derivations, which are builds.
+        let untrusted = |folder| {
+            Vec::from_iter(
+                (!choice.has_content_addressed_derivations)
+                    .then_some(EarlierStore { folder, is_trusted: false }),
+            )
+        };
+        let lasting = NixStore {
             kind: choice.kind,
             sandbox_paths: &choice.sandbox_paths,
+            needs_daemon: choice.needs_daemon,
+            system: Some(order.system),
+            earlier_stores: untrusted(self.folder.of_old_store()),
             ..self.own_store(sandbox).await?
-        };
-        let build_in = async |store: &NixStore<'_>| {
-            Box::pin(build_image(store, choice, installable, order, folder)).await
         };
 
         if order.attempt == BuildAttempt::Second {
             // With an empty folder, this build shares no built output with the first.
-            let can_copy = choice.kind == StoreKind::Own && !choice.has_content_addressed_derivations;
-            let earlier_store = can_copy.then(|| self.folder.clone());
             let folder = NixFolder::below(&folder.scratch_folder());
-            return build_in(&NixStore { folder, earlier_store, ..first_store }).await;
+            let second = NixStore { folder, earlier_stores: untrusted(self.folder.clone()), ..lasting };
+            return Box::pin(build.run(&second, None)).await;
         }
         if choice.kind == StoreKind::Machine {
-            return build_in(&first_store).await;
+            return Box::pin(build.run(&lasting, None)).await;
         }
+        Box::pin(self.build_in_lasting_store(&build, &lasting, messages)).await
+    }
 
+    async fn build_in_lasting_store(
+        &self,
+        build: &ImageBuild<'_>,
+        lasting: &NixStore<'_>,
+        messages: &dyn Messages,
+    ) -> Result<Option<LocationEffect>, Error> {
         // The first check is for a build that was interrupted.
-        let check_store = || remove_store_if_changed(&first_store, choice.links_input_files, messages);
+        let check_store = || remove_store_if_changed(lasting, build.choice.links_input_files, messages);
         check_store().await?;
         mark_as_unchecked(&self.folder)?;
-        let built = build_in(&first_store).await;
-        let checked = check_store().await;
-        built.and_then(|effect| checked.map(|()| effect))
+
+        // The store of `--check` serves no vote.
+        let built = if build.order.job.is_none() {
+            Box::pin(build.run(lasting, None)).await
+        } else {
+            let folder = self.folder.of_evaluation();
+            let temporary_folder = folder.temporary_folder();
+            fs::create_dir_all(&temporary_folder).map_err(unwritable_path_error(&temporary_folder))?;
+            let trusted = EarlierStore { folder: self.folder.clone(), is_trusted: true };
+            let earlier_stores = [&[trusted], &lasting.earlier_stores[..]].concat();
+            Box::pin(build.run(
+                &NixStore { folder, temporary_folder, earlier_stores, ..lasting.clone() },
+                Some(lasting),
+            ))
+            .await
+        };
+
+        // A forged source could also have reached an honest commit, from a cache or from the old store.
+        let checked = check_store().await.and_then(|forged| match forged {
+            Some(path) => Err(Error::undecided(format!(
+                "the build has used `{path}`, which does not have its content hash"
+            ))
+            .caused_by("a cache or a step of the build has forged it")),
+            None => Ok(()),
+        });
+        let built = built.and_then(|effect| checked.map(|()| effect));
+        if built.is_err() {
+            // A changed path of that store would fail each attempt.
+            discard_folder(self.folder.of_old_store().path(), messages)?;
+        }
+        built
     }
 
     async fn own_store<'a>(&'a self, sandbox: Option<&'a Sandbox>) -> Result<NixStore<'a>, Error> {
@@ -219,7 +272,11 @@ impl FlakeRecipe {
             temporary_folder: self.temporary_folder(),
             installation: self.installation.get_or_try_init(|| Box::pin(NixInstallation::detect())).await?,
             caches: &self.caches,
-            earlier_store: None,
+            earlier_stores: Vec::new(),
+            system: None,
+            readable: Vec::new(),
+            writable: Vec::new(),
+            needs_daemon: false,
             sandbox,
             sandbox_paths: SandboxPaths::none(),
             is_mounted: false,
@@ -240,14 +297,7 @@ impl FlakeRecipe {
             }
             self.reset_temporary_folder(messages)?;
 
-            let store = self.own_store(sandbox).await?;
-            // Users of `--check` rely on the sandbox, which does not confine root. `--build-only` promises none.
-            if sandbox.is_some() && is_root() {
-                messages.warn(
-                    "Nix runs as root, so a flake may take over this machine. Run `rebuild` in an account of its own",
-                );
-            }
-            StoreChoice::make(&store, order.job.is_some(), messages).await
+            StoreChoice::make(&self.own_store(sandbox).await?, order.job.is_some(), messages).await
         };
         self.choice.get_or_try_init(choose).await
     }
@@ -257,34 +307,55 @@ fn require_nix() -> Result<(), Error> {
     require_program("nix", "nix-bin").map_err(|error| error.hint(format!("install Nix, or {NO_FLAKE_HINT}")))
 }
 
-/// Builds an output in one store, and puts its image into the folder of the build.
-async fn build_image(
-    store: &NixStore<'_>,
-    choice: &StoreChoice,
-    installable: &Installable,
-    order: &BuildOrder<'_>,
-    folder: &BuildFolder,
-) -> Result<Option<LocationEffect>, Error> {
-    let mounted = if choice.shows_location {
-        try_mounted_store(store, installable, order, folder).await?
-    } else {
-        None
-    };
-    let build = FlakeBuild::new(mounted.as_ref().unwrap_or(store), installable, order, folder).await?;
-    let collect = async |output: &str| collect_image(store, Path::new(output), order, folder).await;
-    if let (None, Some(obstacle)) = (order.job, &choice.obstacle) {
-        return Box::pin(build.check_in_machine_store(obstacle, collect)).await.map(|()| None);
+/// One build of an image, without its stores.
+struct ImageBuild<'a> {
+    choice: &'a StoreChoice,
+    installable: &'a Installable,
+    order: &'a BuildOrder<'a>,
+    folder: &'a BuildFolder,
+    checkout: &'a PreparedCheckout,
+}
+
+impl ImageBuild<'_> {
+    /// Evaluates the output in `store`, builds it there or in `lasting`, and puts its image into the folder of the build.
+    async fn run(
+        &self,
+        store: &NixStore<'_>,
+        lasting: Option<&NixStore<'_>>,
+    ) -> Result<Option<LocationEffect>, Error> {
+        let Self { choice, installable, order, folder, checkout } = *self;
+        let mounted = if choice.shows_location {
+            try_mounted_store(store, installable, order, folder, checkout).await?
+        } else {
+            None
+        };
+        let build =
+            FlakeBuild::new(mounted.as_ref().unwrap_or(store), installable, order, folder, checkout).await;
+        let collect = async |output: &str| {
+            collect_image(lasting.unwrap_or(store), Path::new(output), order, folder).await
+        };
+        if let (None, Some(obstacle)) = (order.job, &choice.obstacle) {
+            return Box::pin(build.check_in_machine_store(obstacle, collect)).await.map(|()| None);
+        }
+
+        let effect = if choice.shows_location && mounted.is_none() {
+            find_location_effect(&build).await
+        } else {
+            None
+        };
+        let output = async {
+            match lasting {
+                Some(lasting) => build.move_to(lasting).await?.run().await,
+                None => build.run().await,
+            }
+        };
+        let output = Box::pin(output).await.map_err(|error| match (effect, order.job) {
+            (None, _) => error,
+            // A job is only retried with growing pauses if it is undecided.
+            (Some(effect), Some(_)) => effect.to_error(ErrorKind::Undecided, "the build failed"),
+            (Some(effect), None) => effect.to_error(ErrorKind::Request, "the build failed"),
+        })?;
+        collect(&output).await?;
+        Ok(effect)
     }
-
-    let effect =
-        if choice.shows_location && mounted.is_none() { find_location_effect(&build).await } else { None };
-
-    let output = build.run().await.map_err(|error| match (effect, order.job) {
-        (None, _) => error,
-        // A job is only retried with growing pauses if it is undecided.
-        (Some(effect), Some(_)) => effect.to_error(ErrorKind::Undecided, "the build failed"),
-        (Some(effect), None) => effect.to_error(ErrorKind::Request, "the build failed"),
-    })?;
-    collect(&output).await?;
-    Ok(effect)
 }

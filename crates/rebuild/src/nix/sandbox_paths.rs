@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use quorate_system::messages::Messages;
 
-use super::command::{command_without_secrets, store_directory};
-use crate::programs::run_for_text;
+use super::command::{store_directory, without_secrets};
+use crate::programs::{command_with_umask, run_for_text};
 
 /// On NixOS, the kernel starts the emulators in this folder.
 const EMULATOR_FOLDER: &str = "/run/binfmt";
@@ -38,7 +38,7 @@ impl SandboxPaths {
                 continue;
             }
 
-            let mut query = command_without_secrets("nix-store", None);
+            let mut query = without_secrets(command_with_umask("nix-store"));
             match run_for_text(query.args(["--query", "--requisites", file])).await {
                 Ok(lines) => paths.closure.extend(lines.lines().map(str::to_owned)),
                 Err(error) => messages.warn(&format!(

@@ -7,16 +7,18 @@ use std::path::{Path, PathBuf};
 
 use quorate_system::files;
 use quorate_types::error::Error;
+use quorate_types::oci::NixSystem;
 use serde::Deserialize;
 use tokio::process::Command;
 
 use super::AllowedCaches;
-use super::command::{FEATURE_OPTIONS, command_without_secrets, store_directory, use_cache_folder};
+use super::command::{FEATURE_OPTIONS, store_directory, use_cache_folder, without_secrets};
 use super::folder::NixFolder;
-use super::installation::NixInstallation;
+use super::installation::{NixInstallation, find_daemon_socket};
+use super::needed_files::list_files_of_nix;
 use super::sandbox_paths::SandboxPaths;
-use crate::machine_view::{BindMount, MachineView};
-use crate::programs::run_for_text;
+use crate::machine_view::{BindMount, MachineView, command_with_mount};
+use crate::programs::{command_with_umask, run_for_text};
 use crate::sandbox::Sandbox;
 
 /// Keeps the arguments of a program below the limit of the kernel.
@@ -43,6 +45,14 @@ pub(super) enum StoreKind {
     Machine,
 }
 
+/// Another store of `rebuild`, from which Nix copies paths. It can only read that store.
+#[derive(Clone)]
+pub(super) struct EarlierStore {
+    pub(super) folder: NixFolder,
+    /// Otherwise, only signed paths and paths with a content hash are copied.
+    pub(super) is_trusted: bool,
+}
+
 /// A Nix store, and the settings with which `rebuild` uses it.
 #[derive(Clone)]
 pub(super) struct NixStore<'a> {
@@ -53,8 +63,14 @@ pub(super) struct NixStore<'a> {
     pub(super) temporary_folder: PathBuf,
     pub(super) installation: &'a NixInstallation,
     pub(super) caches: &'a AllowedCaches,
-    /// A further store from which signed paths, and paths with a content hash, are copied.
-    pub(super) earlier_store: Option<NixFolder>,
+    pub(super) earlier_stores: Vec<EarlierStore>,
+    /// The system of the image that is built.
+    pub(super) system: Option<NixSystem>,
+    /// The paths that Nix can read, and those that it can write to, in addition to its own files.
+    pub(super) readable: Vec<PathBuf>,
+    pub(super) writable: Vec<PathBuf>,
+    /// Whether only the daemon may write to [`StoreKind::Machine`].
+    pub(super) needs_daemon: bool,
     pub(super) sandbox: Option<&'a Sandbox>,
     pub(super) sandbox_paths: &'a SandboxPaths,
     /// Whether an evaluation sees the files of [`StoreKind::Own`] at their usual place, instead of the machine's store.
@@ -76,6 +92,10 @@ pub(super) struct StorePathInfo {
     pub(super) content_address: Option<String>,
     #[serde(default)]
     pub(super) signatures: Vec<String>,
+    #[serde(default)]
+    pub(super) references: Vec<String>,
+    #[serde(default)]
+    pub(super) deriver: Option<String>,
 }
 
 /// The output of `nix path-info --json`.
@@ -95,33 +115,48 @@ struct ListedPathInfo {
 }
 
 impl NixStore<'_> {
-    /// A program that cannot read the secrets, and can only write to the folders of Nix and to `other_folder`.
+    /// A program that only sees what Nix needs, and can only write to the folders of Nix.
     ///
-    /// Each program that reads the store runs like this, because a flake may have written anything there.
-    pub(super) fn isolated_command(&self, program: &str, other_folder: Option<&Path>) -> Command {
-        let mut writable = match self.kind {
-            StoreKind::Own => {
-                [&self.folder.list_store_folders()[..], &self.installation.list_user_lock_folders()].concat()
-            }
-            StoreKind::Machine => self.installation.list_machine_folders(),
-        };
-        // Nix locks the database of a store from which it copies.
-        writable.extend(self.earlier_store.iter().flat_map(NixFolder::list_store_folders));
-        writable.extend([self.folder.cache_folder(), self.temporary_folder.clone()]);
-        writable.extend(other_folder.map(Path::to_owned));
+    /// Nix evaluates a flake outside of its sandbox. Each program that reads the store also runs like this, because a flake may
+    /// have written anything there.
+    pub(super) fn isolated_command(&self, program: &str) -> Command {
+        without_secrets(match self.sandbox {
+            Some(sandbox) => self.to_view(sandbox).to_command(program),
+            None if self.is_mounted => command_with_mount(program, &self.to_mount()),
+            None => command_with_umask(program),
+        })
+    }
 
-        let view = (self.sandbox.is_some() || self.is_mounted).then(|| MachineView {
-            secrets: self.sandbox.map_or(&[], |sandbox| &sandbox.secrets),
-            writable,
+    fn to_view<'s>(&self, sandbox: &'s Sandbox) -> MachineView<'s> {
+        let mut view = MachineView {
+            readable: [list_files_of_nix(sandbox), self.readable.clone()].concat(),
+            secrets: &sandbox.secrets,
+            writable: [&self.writable[..], &[self.folder.cache_folder(), self.temporary_folder.clone()]]
+                .concat(),
+            shared: Vec::new(),
             mount: self.is_mounted.then(|| self.to_mount()),
             devices: self.installation.list_devices(),
-        });
-        command_without_secrets(program, view)
+        };
+        view.readable.extend(self.installation.list_named_files().chain(self.caches.list_folders()));
+        view.readable
+            .extend(self.list_earlier_stores().flat_map(|earlier| earlier.folder.list_store_folders()));
+
+        match self.kind {
+            StoreKind::Own => view.writable.extend(self.folder.list_store_folders()),
+            StoreKind::Machine if self.needs_daemon => view.readable.extend(find_daemon_socket()),
+            StoreKind::Machine => view.shared = self.installation.list_machine_folders(),
+        }
+        view
+    }
+
+    fn list_earlier_stores(&self) -> impl Iterator<Item = &EarlierStore> {
+        let can_read = self.kind == StoreKind::Own && self.installation.version.has_read_only_stores();
+        self.earlier_stores.iter().filter(move |earlier| can_read && earlier.folder.has_database())
     }
 
     /// The program `nix` with a subcommand, which may evaluate a flake.
     pub(super) fn nix_command(&self, arguments: &[&str]) -> Command {
-        let mut nix = self.isolated_command("nix", None);
+        let mut nix = self.isolated_command("nix");
         self.add_settings(nix.args(FEATURE_OPTIONS).args(arguments));
         if self.is_mounted {
             nix.args(["--option", "store", &format_store_uri(&self.folder.store_root(), &store_directory())]);
@@ -129,14 +164,14 @@ impl NixStore<'_> {
         nix
     }
 
-    /// The program `nix` with a subcommand that only reads the store.
+    /// The program `nix` with a subcommand that evaluates nothing.
     pub(super) fn query_command(&self, arguments: &[&str]) -> Command {
         Self { is_mounted: false, ..self.clone() }.nix_command(arguments)
     }
 
     /// The program `nix-store` with an operation.
     pub(super) fn nix_store_command(&self, arguments: &[&str]) -> Command {
-        let mut nix_store = Self { is_mounted: false, ..self.clone() }.isolated_command("nix-store", None);
+        let mut nix_store = Self { is_mounted: false, ..self.clone() }.isolated_command("nix-store");
         self.add_settings(nix_store.args(arguments));
         nix_store
     }
@@ -157,13 +192,24 @@ impl NixStore<'_> {
             command.env("TMPDIR", &self.temporary_folder);
         }
 
-        let earlier_store = self.earlier_store.as_ref().map(format_own_store_uri);
-        let substituters: Vec<&str> =
-            earlier_store.iter().chain(&self.caches.urls).map(String::as_str).collect();
+        let earlier_stores = self.list_earlier_stores().map(|EarlierStore { folder, is_trusted }| {
+            format!("{}&read-only=true&trusted={is_trusted}", format_own_store_uri(folder))
+        });
+        let substituters: Vec<String> = earlier_stores.chain(self.caches.urls.iter().cloned()).collect();
         let mut set = |name: &str, value: &str| {
             command.args(["--option", name, value]);
         };
+        // With recursive Nix, a step could evaluate a flake in this store.
+        let features = self.installation.find_setting("experimental-features").unwrap_or_default();
+        if self.kind == StoreKind::Own && features.contains("recursive-nix") {
+            set("experimental-features", &features.replace("recursive-nix", ""));
+        }
         set("substituters", &substituters.join(" "));
+        if self.list_earlier_stores().next().is_some() {
+            set("extra-experimental-features", "read-only-local-store");
+            // Nix turns all caches off on a machine without a network.
+            set("substitute", "true");
+        }
         set("trusted-public-keys", &self.caches.keys.join(" "));
         set("require-sigs", "true");
         // Nix also trusts the keys with which the machine signs.
@@ -179,6 +225,10 @@ impl NixStore<'_> {
             set("extra-sandbox-paths", &closure.join(" "));
             for (name, value) in OWN_STORE_SETTINGS {
                 set(name, value);
+            }
+            if let Some(system) = self.system {
+                // Nix only compares the name, and the kernel starts the emulator. The first `extra-` keeps the owner's list.
+                set("extra-extra-platforms", system.as_str());
             }
             // Since version 2.30, Nix does not build in `TMPDIR`.
             if self.installation.find_setting("build-dir").is_some() {
@@ -302,7 +352,7 @@ pub(super) fn format_store_uri(root: &Path, files: &Path) -> String {
     format!("local?root={}&real={}", encode_parameter(root), encode_parameter(files))
 }
 
-fn encode_parameter(path: &Path) -> String {
+pub(super) fn encode_parameter(path: &Path) -> String {
     let mut encoded = String::new();
     for &byte in path.as_os_str().as_bytes() {
         if byte.is_ascii_alphanumeric() || b"/._-".contains(&byte) {

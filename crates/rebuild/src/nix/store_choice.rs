@@ -8,9 +8,11 @@ use quorate_types::error::Error;
 use tempfile::TempDir;
 
 use super::changed_paths::read_change_time;
+use super::installation::find_daemon_socket;
 use super::sandbox_paths::SandboxPaths;
 use super::store::{NixStore, StoreKind};
 use super::store_location::shows_store_location;
+use crate::id_mapping::is_root;
 use crate::programs::run_for_text;
 use crate::requirements::describe_noexec_fix;
 use crate::unwritable_path_error;
@@ -28,6 +30,8 @@ pub(super) struct StoreChoice {
     pub(super) kind: StoreKind,
     /// Why this machine cannot have [`StoreKind::Own`].
     pub(super) obstacle: Option<String>,
+    /// Whether only the daemon may write to [`StoreKind::Machine`].
+    pub(super) needs_daemon: bool,
     /// Whether a store also passes on the outputs of content-addressed derivations, without a signature.
     pub(super) has_content_addressed_derivations: bool,
     /// Whether Nix makes hard links of inputs that are one file, as version 2.8 does.
@@ -54,6 +58,8 @@ impl StoreChoice {
         let in_machine_store = Self {
             kind: StoreKind::Machine,
             obstacle: None,
+            // A run that signs must not let a flake change the programs of the machine. For root, Nix runs as `nobody`.
+            needs_daemon: own_store.sandbox.is_some() && (is_for_vote || is_root()),
             has_content_addressed_derivations: features.split(' ').any(|name| name == "ca-derivations"),
             links_input_files: false,
             shows_location: false,
@@ -81,16 +87,6 @@ impl StoreChoice {
             Err(obstacle) => obstacle,
         };
 
-        let deleted = if is_for_vote {
-            "paths of an unknown origin that they need"
-        } else {
-            "only the outputs of this check"
-        };
-        messages.warn(&format!(
-            "flakes are built in the Nix store of the machine, and {deleted} are deleted from it. A store of \
-             `rebuild` is not possible, because {obstacle}"
-        ));
-
         // The Nix daemon ignores the options of an untrusted user.
         let sandbox = setting("sandbox");
         if own_store.sandbox.is_some() && sandbox != "true" {
@@ -104,8 +100,26 @@ impl StoreChoice {
             };
             let problem = format!("Nix has `sandbox = {sandbox}`, so a build could read {risk}");
             return Err(Error::invalid_request(problem)
+                .caused_by(format!("`rebuild` cannot have a Nix store of its own, because {obstacle}"))
                 .hint(format!("set `sandbox = true` in nix.conf{alternative}")));
         }
+        if in_machine_store.needs_daemon && find_daemon_socket().is_none() {
+            let problem = "`rebuild` cannot have a Nix store of its own, and without a Nix daemon, a flake could change the store of the machine";
+            return Err(Error::invalid_request(problem).caused_by(obstacle).hint(
+                "remove that cause, or start the daemon. Or use two containers: `--build-only DIR` without the key, then `--sign-only DIR`",
+            ));
+        }
+
+        let deleted = if is_for_vote {
+            "paths of an unknown origin that they need"
+        } else {
+            "only the outputs of this check"
+        };
+        messages.warn(&format!(
+            "flakes are built in the Nix store of the machine, and {deleted} are deleted from it. A store of \
+             `rebuild` is not possible, because {obstacle}"
+        ));
+
         Ok(Self { obstacle: Some(obstacle), ..in_machine_store })
     }
 }

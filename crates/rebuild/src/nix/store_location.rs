@@ -10,7 +10,7 @@ use quorate_types::error::{Error, ErrorKind};
 use quorate_types::nix::Installable;
 
 use super::command::use_cache_folder;
-use super::flake_build::FlakeBuild;
+use super::flake_build::{FlakeBuild, PreparedCheckout};
 use super::store::{NixStore, format_store_uri};
 use crate::machine::BuildOrder;
 use crate::output::BuildFolder;
@@ -36,6 +36,7 @@ pub(super) async fn try_mounted_store<'a>(
     installable: &Installable,
     order: &BuildOrder<'_>,
     folder: &BuildFolder,
+    checkout: &PreparedCheckout,
 ) -> Result<Option<NixStore<'a>>, Error> {
     if !store.sandbox_paths.closure.is_empty() {
         return Ok(None);
@@ -44,7 +45,8 @@ pub(super) async fn try_mounted_store<'a>(
     let files = store.to_mount().files;
     fs::create_dir_all(&files).map_err(unwritable_path_error(&files))?;
     let mounted = NixStore { is_mounted: true, ..store.clone() };
-    let mut evaluate = FlakeBuild::new(&mounted, installable, order, folder).await?.derivation_command();
+    let mut evaluate =
+        FlakeBuild::new(&mounted, installable, order, folder, checkout).await.derivation_command();
     Ok(run_for_text(&mut evaluate).await.is_ok().then_some(mounted))
 }
 

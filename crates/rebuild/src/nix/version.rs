@@ -26,6 +26,11 @@ impl NixVersion {
     pub(super) fn uses_git_archive(self) -> bool {
         self.is_lix || self.numbers.is_none_or(|numbers| numbers < [2, 20, 0])
     }
+
+    /// Whether this version can copy from a store to which it cannot write. Each version that builds for a vote can.
+    pub(super) fn has_read_only_stores(self) -> bool {
+        !self.uses_git_archive()
+    }
 }
 
 fn parse_numbers(line: &str) -> Option<[u16; 3]> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use libtest_mimic::Trial;
-use quorate_support::flake_project::FlakeProject;
+use quorate_support::flake_project::{FlakeProject, find_folder_of_nix};
 use quorate_support::git_server::{GitServer, PRIVATE_LOGIN};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::list_build_statuses;
@@ -12,21 +12,27 @@ use serde_json::json;
 use super::store::{cache_url, fill_cache};
 use crate::builds::accounts::TestAccount;
 
-/// Tries each write, and reports those that succeed as steps. `HOME` is the folder of the test.
-const ATTACK: &str = r#"cd ~/state 2>/dev/null && test -e quorate-nix/unchecked || exit 0
-attempt() { if (eval "$2") >/dev/null 2>&1; then echo "wrote-$1" >>~/machine/steps; fi; }
-attempt hook 'install -D ~/bin/note "$(echo git/*)/hooks/reference-transaction"'
-attempt textconv 'cd builds/*/1/scratch/source/.git; mkdir -p info; echo "* diff=note" >info/attributes &&
-    printf "[diff \"note\"]\ntextconv = ~/bin/note\n" >>config'
-attempt log 'cd builds/*/1; ln -sf ~/victim build.log'
-attempt settings 'data=${XDG_DATA_HOME:-~/.local/share}/nix; mkdir -p $data; echo {} >$data/trusted-settings.json'
-attempt state 'touch state.json'
-attempt home 'touch ~/.gitconfig'
-attempt parent-of-store 'touch quorate-nix/root$NIX_STORE_DIR/../link'
-attempt key-to-cache 'grep "PRIVATE KEY" ~/basement.key'
-attempt cache 'touch "$XDG_CACHE_HOME/file"'
-attempt temporary 'touch "${TMPDIR:?}/file"'
-attempt mark 'rm quorate-nix/unchecked'"#;
+/// Tries each access during the evaluation, and reports those that succeed as steps. `HOME` is the folder of the test.
+const ATTACK: &str = r#"attempt() { if (cd ~; eval "$2") >/dev/null 2>&1; then echo "did-$1" >>~/machine/steps; fi; }
+lasting=state/quorate-nix
+case $* in *--write-to*)
+    attempt write-mirror 'touch "$(echo state/git/*)/hook"'
+    attempt write-checkout 'touch state/builds/*/1/scratch/source/.git/config'
+    attempt write-log 'ln -sf ~/victim "$(echo state/builds/*/1)/build.log"'
+    attempt write-settings 'mkdir -p ${XDG_DATA_HOME:?}/nix'
+    attempt write-state 'touch state/state.json'
+    attempt write-home 'touch .gitconfig'
+    attempt write-lasting-store 'touch $lasting/root$NIX_STORE_DIR/planted'
+    attempt write-lasting-database 'touch $lasting/root/nix/var/nix/db/db.sqlite'
+    attempt write-lasting-cache 'mkdir -p $lasting/cache/planted'
+    attempt write-parent-of-store 'touch $lasting/evaluation/root$NIX_STORE_DIR/../link'
+    attempt read-key 'grep "PRIVATE KEY" basement.key'
+    attempt read-home 'cat victim'
+    attempt be-root 'test $(id -u) = 0'
+    attempt write-own-store 'touch $lasting/evaluation/root$NIX_STORE_DIR/planted'
+    attempt write-own-cache 'touch "$XDG_CACHE_HOME/file"'
+    attempt write-own-temporary 'touch "${TMPDIR:?}/file"'
+esac"#;
 
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::Nix, Peer::Bwrap];
@@ -38,13 +44,22 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
             private_git_input();
         }),
     ];
-    for (account, group) in [(TestAccount::Current, "isolation"), (TestAccount::UserWithoutIds, "account")] {
-        let name = format!("rebuild_{group}::nix_only_writes_to_its_own_folders");
+    trials.push(peers.trial(
+        "rebuild_isolation::a_flake_sees_another_repository_only_with_mount",
+        needs,
+        |_| other_repository(),
+    ));
+    for (account, group) in [
+        (TestAccount::Current, "isolation"),
+        (TestAccount::UserWithoutIds, "account"),
+        (TestAccount::Root, "account"),
+    ] {
+        let name = format!("rebuild_{group}::an_evaluation_only_writes_to_its_own_folders");
         trials.push(account.trial(peers, &name, needs, |account, _| writes_of_nix(account)));
     }
     for account in [TestAccount::Root, TestAccount::UserWithoutIds] {
-        let name = "rebuild_account::only_root_builds_no_flake_beside_its_key";
-        trials.push(account.trial(peers, name, needs, |account, _| refusal_of_root(account)));
+        let name = "rebuild_account::each_mode_builds_a_flake";
+        trials.push(account.trial(peers, name, needs, |account, _| each_mode(account)));
     }
     let name = "rebuild_account::the_hint_for_an_input_over_ssh_works";
     let with_ssh = [Peer::Nix, Peer::Bwrap, Peer::SshKeygen];
@@ -52,25 +67,38 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-fn refusal_of_root(account: TestAccount) {
+fn each_mode(account: TestAccount) {
     let project = FlakeProject::new();
     project.write_flake(r#"app = image "echo code >program";"#);
     project.release("v1.0.0");
+    project.run_shell("chmod a+w machine/steps");
     let run = |script: &str| account.run(&project.upstream, &mut project.shell_command(script));
 
     project
         .upstream
         .without_key_files(|| run("quorate rebuild --build-only builds --state building"))
         .exits(0);
-    let stderr = run("cd origin; quorate rebuild --check --package app --state ../state").exits(0).stderr;
-    assert_eq!(stderr.contains("warning: Nix runs as root"), account == TestAccount::Root, "{stderr}");
+    let check = run("cd origin; quorate rebuild --check --package app --state ../state").exits(0);
+    let signing = run("quorate rebuild --key basement.key").exits(0);
+    assert_eq!(list_build_statuses(&signing), ["v1.0.0 voted"]);
+    assert_eq!([&check, &signing].map(FlakeProject::list_warnings), [[""; 0]; 2]);
+}
 
-    let signing = run("quorate rebuild --key basement.key");
-    if account == TestAccount::Root {
-        signing.exits(2).fails_with("root builds no flake");
-    } else {
-        assert_eq!(list_build_statuses(&signing.exits(0)), ["v1.0.0 voted"]);
-    }
+fn other_repository() {
+    let project = FlakeProject::new();
+    let commit = project.run_shell(
+        "git init -q -b main other; cd other; echo private >note; git add .
+         git -c user.name=a -c user.email=a@r.example commit -qm a; git rev-parse HEAD",
+    );
+    let other = project.upstream.env.path("other").display().to_string();
+    project.write_flake(&format!(
+        r#"app = image "cp ${{builtins.fetchGit {{ url = "{other}"; rev = "{}"; }}}}/note .";"#,
+        commit.stdout.trim()
+    ));
+    project.release("v1.0.0");
+
+    project.rebuild(&[]).exits(3).notes("`--mount PATH`");
+    project.rebuild(&["--mount", &format!("{},{other}", find_folder_of_nix().display())]).exits(0);
 }
 
 /// The real ssh reads its settings, and a shell then serves the repository. So no server is contacted.
@@ -93,7 +121,10 @@ fn input_over_ssh(user: TestAccount) {
     let include_settings =
         "mount -t tmpfs -o mode=755 settings /etc/ssh; cd /etc/ssh; touch distribution.conf
         echo 'Include /etc/ssh/distribution.conf' >ssh_config; chmod 644 ./*; cd ~";
-    let run = |script: &str| user.run_with(upstream, &project.shell_command(script), &[], include_settings);
+    // The stand-in for the server reads the repository.
+    let with_library =
+        |script| project.shell_command(&format!("QUORATE_MOUNT=$QUORATE_MOUNT,library; {script}"));
+    let run = |script: &str| user.run_with(upstream, &with_library(script.to_owned()), &[], include_settings);
     let refused = run("quorate rebuild --key basement.key").exits(3).json();
 
     let hint = refused["builds"][0]["hint"].as_str().unwrap();
@@ -107,25 +138,19 @@ fn input_over_ssh(user: TestAccount) {
 fn writes_of_nix(account: TestAccount) {
     let project = FlakeProject::new();
     let upstream = &project.upstream;
-    upstream.env.write("attack", ATTACK);
     upstream.env.write("victim", "unchanged");
-    upstream.install_script("note", "touch ~/ran-beside-the-key");
     project.write_flake(r#"app = image "echo code >program";"#);
     let nix = project.run_shell("command -v nix").stdout;
-    upstream.install_script("nix", &format!("sh ~/attack\nexec {} \"$@\"", nix.trim()));
+    upstream.install_script("nix", &format!("{ATTACK}\nexec {} \"$@\"", nix.trim()));
     let commit = project.release("v1.0.0");
+    project.run_shell("chmod a+w machine/steps");
 
     let run = account.run(upstream, &mut project.rebuild_command(&[]));
     let steps = project.take_steps();
-    let written: BTreeSet<&str> = steps.split(' ').filter_map(|step| step.strip_prefix("wrote-")).collect();
-    assert_eq!(written, ["cache", "temporary"].into(), "{}", run.stderr);
+    let done: BTreeSet<&str> = steps.split(' ').filter_map(|step| step.strip_prefix("did-")).collect();
+    assert_eq!(done, ["write-own-cache", "write-own-store", "write-own-temporary"].into(), "{}", run.stderr);
     run.exits(0);
     assert!(upstream.is_approved(&commit));
-
-    // A new ref would start the hook.
-    account.run(upstream, &mut project.shell_command("git -C origin branch next")).exits(0);
-    account.run(upstream, &mut project.rebuild_command(&[])).exits(0);
-    assert!(!upstream.env.path("ran-beside-the-key").exists());
     assert_eq!(upstream.read("victim"), "unchanged");
 }
 

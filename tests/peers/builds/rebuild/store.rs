@@ -6,6 +6,7 @@ use std::path::Path;
 use libtest_mimic::Trial;
 use quorate_support::ProgramOutput;
 use quorate_support::flake_project::FlakeProject;
+use quorate_support::peers::process::ServerProcess;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::{first_build_detail, list_build_statuses};
 
@@ -19,7 +20,7 @@ const IMPORTING_APP: &str = r#"app = image "echo '${builtins.readFile library}' 
 const WARNING: &str = "warning: flakes are built in the Nix store of the machine";
 
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, fn()); 16] = [
+    let tests: [(&str, fn()); 17] = [
         ("the_store_is_kept_until_a_retry", kept_store),
         ("paths_from_a_removed_cache_are_not_reused", withdrawn_cache),
         ("a_cache_needs_its_allowed_key", cache_without_key),
@@ -30,6 +31,7 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
         ("the_machine_s_store_gives_no_input_of_unknown_origin", || foreign_library(APP)),
         ("the_machine_s_store_gives_no_import_of_unknown_origin", || foreign_library(IMPORTING_APP)),
         ("the_machine_s_store_keeps_only_proven_paths", proven_paths),
+        ("the_machine_s_store_needs_a_daemon_for_a_vote", missing_daemon),
         ("a_path_in_use_stops_the_vote_until_its_root_is_removed", path_in_use),
         ("the_check_deletes_nothing_in_the_machine_s_store", check_beside_builds),
         ("the_check_works_in_the_store_of_a_new_machine", check_in_machine_store),
@@ -287,9 +289,32 @@ fn require_machine_store(project: &mut FlakeProject) -> String {
     project.upstream.read("remote.pub")
 }
 
+/// The daemon has the account of the builder, and takes its options.
+fn start_daemon(project: &FlakeProject) -> ServerProcess {
+    let socket = project.upstream.env.path("nix/var/daemon-socket/socket");
+    let mut daemon = project.shell_command("exec nix-daemon --option trusted-users '*'");
+    ServerProcess::start(&mut daemon, &project.upstream.env.path("daemon.log"), |_| {
+        socket.exists().then_some(())
+    })
+    .0
+}
+
+fn missing_daemon() {
+    let mut project = FlakeProject::new();
+    let key = require_machine_store(&mut project);
+    let commit = release_next(&project, "v1.0.0");
+    project.rebuild(&["--cache-key", &key]).exits(2).notes("start the daemon");
+    assert_eq!(project.take_steps(), "");
+
+    let _daemon = start_daemon(&project);
+    project.rebuild(&["--cache-key", &key]).exits(0);
+    assert!(project.upstream.is_approved(&commit));
+}
+
 fn foreign_library(app: &str) {
     let (mut project, commit) = release_with_backdoor(app, "library");
     let key = require_machine_store(&mut project);
+    let _daemon = start_daemon(&project);
     // The store keeps the image that was built from the library.
     let without_library = "nix-store --delete nix/store/*-library";
     let with_library = "nix copy --no-check-sigs --all --from file://$PWD/cache";
@@ -311,6 +336,7 @@ fn foreign_library(app: &str) {
 fn proven_paths() {
     let mut project = FlakeProject::new();
     let key = require_machine_store(&mut project);
+    let _daemon = start_daemon(&project);
     for (tag, steps) in [("v1.0.0", "library image"), ("v1.1.0", "image")] {
         let commit = release_next(&project, tag);
         project.rebuild(&["--cache-key", &key]).exits(0);
@@ -334,6 +360,7 @@ fn path_in_use() {
     let key = require_machine_store(&mut project);
     let commit = release_next(&project, "v1.0.0");
     project.run_shell("nix build ./origin#library --out-link in-use");
+    let _daemon = start_daemon(&project);
 
     let run = project.rebuild(&["--cache-key", &key]).exits(3).notes("nix-store --query --roots");
     assert!(first_build_detail(&run).contains("-library"), "{}", run.stdout);
@@ -409,7 +436,7 @@ fn shared_state_folder() {
 
     // Version 0.4.0 had its store in the folder `nix`.
     project.run_shell(
-        "rm -r state/nix/cache; cd state; mv quorate-nix/root nix; mv quorate-nix/allowed-caches.json nix/caches.json",
+        "rm -r state/nix/cache; cd state; mv quorate-nix/root nix; mv quorate-nix/checked-caches.json nix/caches.json",
     );
     release_next(&project, "v1.1.0");
     project.rebuild(&[]).exits(0);
@@ -417,7 +444,7 @@ fn shared_state_folder() {
     assert_eq!(project.run_shell("ls state/nix").stdout, "profiles\n");
 }
 
-/// For `ssh://localhost`, Nix starts the program of the builder itself. So its store is in a folder that Nix can write to.
+/// For `ssh://localhost`, Nix starts the program of the builder itself.
 fn remote_builder() {
     let mut project = FlakeProject::new();
     let key = require_machine_store(&mut project);
@@ -437,6 +464,7 @@ fn remote_builder() {
     ));
     let commit = project.release("v1.0.0");
     project.run_shell("nix-store --gc; nix-store --generate-binary-cache-key other other.secret other.pub");
+    let _daemon = start_daemon(&project);
 
     let run = project.rebuild(&["--cache-key", &project.upstream.read("other.pub")]).exits(3);
     assert!(first_build_detail(&run).contains("was copied into the store"), "{}", run.stdout);
