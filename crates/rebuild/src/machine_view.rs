@@ -93,6 +93,10 @@ impl MachineView<'_> {
         view.args(["--remount-ro", "/"]);
 
         if is_root() {
+            // Nix does not look for its settings in the home folder of another user.
+            if let (None, Some(home)) = (std::env::var_os("XDG_CONFIG_HOME"), std::env::home_dir()) {
+                view.args(["--setenv", "XDG_CONFIG_HOME"]).arg(home.join(".config"));
+            }
             // bubblewrap covers parts of `/proc` for root. Then the sandbox of Nix cannot mount its own.
             view.args(["unshare", "--pid", "--fork", "--mount-proc"]).args(list_words_to_leave_root());
         }

@@ -37,7 +37,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         }),
         peers.trial(&name("unsigned_tags_hide_no_release"), [Peer::SshKeygen], |_| check_unsigned_tags()),
         peers.trial(&name("only_a_signed_git_tag_gets_the_hint_for_any_branch"), [Peer::SshKeygen], |_| {
-            check_hint_for_any_branch()
+            check_hint_for_any_branch();
         }),
         peers.trial(&name("a_side_commit_gets_no_vote_in_any_mode"), [], |[]| check_branch()),
     ]

@@ -11,7 +11,7 @@ use quorate_types::printed_command::quote_for_shell;
 use tokio::process::Command;
 
 use super::NO_FLAKE_HINT;
-use super::handover::hand_over;
+use super::handover::{hand_over, take_from_old_store};
 use super::machine_store::{CheckedInputs, foreign_path_error};
 use super::needed_files::list_git_logins;
 use super::store::{NixStore, StoreKind};
@@ -23,6 +23,7 @@ use crate::machine::{BuildAttempt, BuildOrder};
 use crate::machine_view::give_to_user_of_view;
 use crate::output::{BuildFolder, read_marker};
 use crate::programs::run_for_text;
+use crate::removal::force_remove_folder;
 use crate::unwritable_path_error;
 
 /// A longer line of the log of an evaluation is read in parts.
@@ -30,9 +31,11 @@ const MAX_LOG_LINE_BYTES: u64 = 64 << 10;
 /// An old Nix would run the user's filter for Git LFS. A current one gives the flake the pointer files.
 const WITHOUT_LFS_FILTER: [(&str, &str); 2] = [("filter.lfs.process", ""), ("filter.lfs.required", "false")];
 
-/// Like `nix build`, this takes the output that the attribute selects, or else `out`.
-const PRINT_DERIVATION: &str =
-    r#"p: p.drvPath + "^" + (if p.outputSpecified or false then p.outputName else "out")"#;
+/// Like `nix build`, this takes the output that the attribute selects, or else `out`. A text stands for the output that it names.
+const PRINT_DERIVATION: &str = r#"p: if builtins.isAttrs p
+  then p.drvPath + "^" + (if p.outputSpecified or false then p.outputName else "out")
+  else let context = builtins.getContext p; drv = builtins.head (builtins.attrNames context);
+    in drv + "^" + builtins.head context.${drv}.outputs"#;
 
 /// The settings of the git that Nix runs in a checkout.
 pub(super) struct PreparedCheckout(Vec<(String, String)>);
@@ -111,15 +114,25 @@ impl<'a> FlakeBuild<'a> {
 
         let paths =
             Box::pin(hand_over(self.store, lasting, &log)).await.map_err(|error| self.add_hint(error))?;
-        let is_handed_over = |text: &String| {
-            text.split_once('^').is_some_and(|(derivation, output)| {
-                paths.contains(derivation) && output.chars().all(|c| c.is_ascii_alphanumeric())
-            })
+        let printed = read_marker(&file).unwrap_or_default();
+        let is_handed_over = |(derivation, output): &(&str, &str)| {
+            paths.contains(*derivation) && output.chars().all(|c| c.is_ascii_alphanumeric())
         };
-        let derivation = read_marker(&file).filter(is_handed_over).ok_or_else(|| {
+        let (derivation, output) = printed.split_once('^').filter(is_handed_over).ok_or_else(|| {
             Error::undecided(format!("the evaluation of `{}` has given no derivation", self.installable))
         })?;
-        Ok(Self { store: lasting, derivation: Some(derivation), ..self.clone() })
+
+        let old = lasting.folder.of_old_store();
+        if old.has_database() {
+            let old = NixStore { temporary_folder: old.temporary_folder(), folder: old, ..lasting.clone() };
+            // The build gets each path that cannot be copied in its usual way.
+            let _ = Box::pin(take_from_old_store(&old, lasting, derivation, &log)).await;
+            let _ = force_remove_folder(&old.folder.handover_folder());
+        }
+
+        // `nix eval` ignores the output in `NAME^OUTPUT`.
+        let output = self.installable.attribute().split_once('^').map_or(output, |(_, written)| written);
+        Ok(Self { store: lasting, derivation: Some(format!("{derivation}^{output}")), ..self.clone() })
     }
 
     /// Builds the output, and returns its store path.

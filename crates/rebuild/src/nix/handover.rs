@@ -28,22 +28,12 @@ pub(super) async fn hand_over(
     lasting: &NixStore<'_>,
     log: &Path,
 ) -> Result<BTreeSet<String>, Error> {
-    let folder = evaluation.folder.handover_folder();
-    let cache = format!("file://{}?compression=none", encode_parameter(&folder));
-    let writer = NixStore { writable: vec![folder.clone()], ..evaluation.clone() };
-    let reader = NixStore { readable: vec![folder], ..lasting.clone() };
-
     let mut present = lasting.list_paths().await?;
-    let mut new = evaluation.list_paths().await?;
-    new.retain(|path| is_store_path(path) && !present.contains(path));
-    let mut missing = MissingPaths(evaluation.query_paths(&Vec::from_iter(new)).await?);
+    let mut missing = MissingPaths::read(evaluation, |path| !present.contains(path)).await?;
 
     loop {
         let copied = missing.take_provable();
-        for paths in copied.chunks(PATHS_PER_CALL) {
-            run_logged(writer.query_command(&["copy", "--quiet", "--to", &cache]).args(paths), log).await?;
-            run_logged(reader.query_command(&["copy", "--quiet", "--from", &cache]).args(paths), log).await?;
-        }
+        copy_through_files(evaluation, lasting, &copied, log).await?;
         present.extend(copied);
 
         let imports = missing.take_built_by(&present);
@@ -58,7 +48,47 @@ pub(super) async fn hand_over(
     }
 }
 
+/// Copies the inputs of a derivation that the store of version 0.16.0 has with a content hash or a signature.
+pub(super) async fn take_from_old_store(
+    old: &NixStore<'_>,
+    lasting: &NixStore<'_>,
+    derivation: &str,
+    log: &Path,
+) -> Result<(), Error> {
+    let mut steps = lasting.run_for_paths(&["--query", "--requisites"], &[derivation.to_owned()]).await?;
+    steps.retain(|path| is_derivation(path));
+    let outputs = BTreeSet::from_iter(lasting.run_for_paths(&["--query", "--outputs"], &steps).await?);
+
+    let wanted = &outputs - &lasting.list_paths().await?;
+    let copied = MissingPaths::read(old, |path| wanted.contains(path)).await?.take_provable();
+    copy_through_files(old, lasting, &copied, log).await
+}
+
+async fn copy_through_files(
+    from: &NixStore<'_>,
+    to: &NixStore<'_>,
+    paths: &[String],
+    log: &Path,
+) -> Result<(), Error> {
+    let folder = from.folder.handover_folder();
+    let cache = format!("file://{}?compression=none", encode_parameter(&folder));
+    let writer = NixStore { writable: vec![folder.clone()], ..from.clone() };
+    let reader = NixStore { readable: vec![folder], ..to.clone() };
+
+    for paths in paths.chunks(PATHS_PER_CALL) {
+        run_logged(writer.query_command(&["copy", "--quiet", "--to", &cache]).args(paths), log).await?;
+        run_logged(reader.query_command(&["copy", "--quiet", "--from", &cache]).args(paths), log).await?;
+    }
+    Ok(())
+}
+
 impl MissingPaths {
+    async fn read(store: &NixStore<'_>, is_wanted: impl Fn(&str) -> bool) -> Result<Self, Error> {
+        let mut paths = store.list_paths().await?;
+        paths.retain(|path| is_store_path(path) && is_wanted(path));
+        store.query_paths(&Vec::from_iter(paths)).await.map(Self)
+    }
+
     /// Removes the paths that have a content hash or a signature, and refer to no missing path without one.
     fn take_provable(&mut self) -> Vec<String> {
         let mut referrers: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

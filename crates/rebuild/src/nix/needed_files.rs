@@ -1,7 +1,7 @@
 //! The files of the machine that Nix needs, in addition to those that each build can read.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use super::command::store_directory;
 use crate::programs::find_program;
@@ -10,17 +10,24 @@ use crate::sandbox::Sandbox;
 /// Their places on `PATH` can be links into a profile of Nix.
 const PROGRAMS: [&str; 5] = ["nix", "nix-store", "git", "git-lfs", "ssh"];
 const CERTIFICATE_VARIABLES: [&str; 3] = ["NIX_SSL_CERT_FILE", "SSL_CERT_FILE", "SSL_CERT_DIR"];
-/// Ends a circle of files that include each other.
-const MAX_SETTINGS_FILES: usize = 100;
+/// Ends a circle of links, or of files that include each other.
+const MAX_FILES: usize = 100;
 
 /// The paths with which Nix can start.
 pub(super) fn list_files_of_nix(sandbox: &Sandbox) -> Vec<PathBuf> {
-    let programs = PROGRAMS.into_iter().filter_map(find_program);
+    let programs = PROGRAMS.into_iter().filter_map(find_program).flat_map(list_link_targets);
     let certificates = CERTIFICATE_VARIABLES.into_iter().filter_map(std::env::var_os).map(PathBuf::from);
 
     let mut paths = sandbox.readable_paths();
     paths.extend(programs.chain(certificates).chain(list_settings_files()).chain([store_directory()]));
     paths
+}
+
+/// A path, and each step of its links. A link in `/usr/local/bin` can lead through a profile.
+fn list_link_targets(path: PathBuf) -> impl Iterator<Item = PathBuf> {
+    let follow = |link: &PathBuf| Some(link.parent()?.join(link.read_link().ok()?));
+    let steps = std::iter::successors(Some(path), follow).take(MAX_FILES);
+    steps.filter(|step| step.components().all(|part| part != Component::ParentDir))
 }
 
 /// The settings and logins of git and ssh, with which an evaluation fetches private inputs.
@@ -50,7 +57,7 @@ fn list_settings_files() -> Vec<PathBuf> {
     files.extend(list_variable("NIX_USER_CONF_FILES"));
     files.extend(list_included_files(&std::env::var("NIX_CONFIG").unwrap_or_default(), Path::new("")));
 
-    for position in 0..MAX_SETTINGS_FILES {
+    for position in 0..MAX_FILES {
         let Some(file) = files.get(position).cloned() else { break };
         let text = fs::read_to_string(&file).unwrap_or_default();
         files.extend(list_included_files(&text, file.parent().unwrap_or(&file)));

@@ -194,26 +194,22 @@ impl FlakeRecipe {
         let checkout = PreparedCheckout::prepare(installable, folder, sandbox.is_some()).await?;
         let build = ImageBuild { choice, installable, order, folder, checkout: &checkout };
 
-        // A store also passes on the outputs of content-addressed derivations, which are builds.
-        let untrusted = |folder| {
-            Vec::from_iter(
-                (!choice.has_content_addressed_derivations)
-                    .then_some(EarlierStore { folder, is_trusted: false }),
-            )
-        };
         let lasting = NixStore {
             kind: choice.kind,
             sandbox_paths: &choice.sandbox_paths,
             needs_daemon: choice.needs_daemon,
             system: Some(order.system),
-            earlier_stores: untrusted(self.folder.of_old_store()),
             ..self.own_store(sandbox).await?
         };
 
         if order.attempt == BuildAttempt::Second {
             // With an empty folder, this build shares no built output with the first.
             let folder = NixFolder::below(&folder.scratch_folder());
-            let second = NixStore { folder, earlier_stores: untrusted(self.folder.clone()), ..lasting };
+            let second = NixStore {
+                folder,
+                earlier_stores: choice.list_untrusted_store(self.folder.clone()),
+                ..lasting
+            };
             return Box::pin(build.run(&second, None)).await;
         }
         if choice.kind == StoreKind::Machine {
@@ -241,7 +237,8 @@ impl FlakeRecipe {
             let temporary_folder = folder.temporary_folder();
             fs::create_dir_all(&temporary_folder).map_err(unwritable_path_error(&temporary_folder))?;
             let trusted = EarlierStore { folder: self.folder.clone(), is_trusted: true };
-            let earlier_stores = [&[trusted], &lasting.earlier_stores[..]].concat();
+            let earlier_stores =
+                [vec![trusted], build.choice.list_untrusted_store(self.folder.of_old_store())].concat();
             Box::pin(build.run(
                 &NixStore { folder, temporary_folder, earlier_stores, ..lasting.clone() },
                 Some(lasting),
@@ -259,7 +256,7 @@ impl FlakeRecipe {
         });
         let built = built.and_then(|effect| checked.map(|()| effect));
         if built.is_err() {
-            // A changed path of that store would fail each attempt.
+            // A changed path of that store would fail each evaluation that imports from it.
             discard_folder(self.folder.of_old_store().path(), messages)?;
         }
         built

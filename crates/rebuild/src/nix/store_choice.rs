@@ -8,9 +8,10 @@ use quorate_types::error::Error;
 use tempfile::TempDir;
 
 use super::changed_paths::read_change_time;
+use super::folder::NixFolder;
 use super::installation::find_daemon_socket;
 use super::sandbox_paths::SandboxPaths;
-use super::store::{NixStore, StoreKind};
+use super::store::{EarlierStore, NixStore, StoreKind};
 use super::store_location::shows_store_location;
 use crate::id_mapping::is_root;
 use crate::programs::run_for_text;
@@ -26,6 +27,7 @@ const TRIAL_BUILD: &str = r#"let trial = derivation {
 
 /// The store for all builds of one run.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a separate fact about this machine's Nix")]
 pub(super) struct StoreChoice {
     pub(super) kind: StoreKind,
     /// Why this machine cannot have [`StoreKind::Own`].
@@ -33,7 +35,7 @@ pub(super) struct StoreChoice {
     /// Whether only the daemon may write to [`StoreKind::Machine`].
     pub(super) needs_daemon: bool,
     /// Whether a store also passes on the outputs of content-addressed derivations, without a signature.
-    pub(super) has_content_addressed_derivations: bool,
+    has_content_addressed_derivations: bool,
     /// Whether Nix makes hard links of inputs that are one file, as version 2.8 does.
     pub(super) links_input_files: bool,
     /// Whether Nix shows a flake where the store is, as versions before 2.27 do.
@@ -44,6 +46,13 @@ pub(super) struct StoreChoice {
 }
 
 impl StoreChoice {
+    /// A store that may only supply signed paths and downloads. Empty if it would also supply the outputs of builds.
+    pub(super) fn list_untrusted_store(&self, folder: NixFolder) -> Vec<EarlierStore> {
+        Vec::from_iter(
+            (!self.has_content_addressed_derivations).then_some(EarlierStore { folder, is_trusted: false }),
+        )
+    }
+
     /// Chooses `own_store` if it works. Otherwise, the store of the machine is used after a warning.
     pub(super) async fn make(
         own_store: &NixStore<'_>,

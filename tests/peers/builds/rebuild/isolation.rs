@@ -72,7 +72,10 @@ fn each_mode(account: TestAccount) {
     project.write_flake(r#"app = image "echo code >program";"#);
     project.release("v1.0.0");
     project.run_shell("chmod a+w machine/steps");
-    let run = |script: &str| account.run(&project.upstream, &mut project.shell_command(script));
+    // Nix must also find the settings in the home folder.
+    project.run_shell("mkdir -p .config/nix; echo \"$NIX_CONFIG\" >.config/nix/nix.conf");
+    let run =
+        |script: &str| account.run(&project.upstream, project.shell_command(script).env_remove("NIX_CONFIG"));
 
     project
         .upstream

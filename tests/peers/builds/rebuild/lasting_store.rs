@@ -12,8 +12,9 @@ use super::store::cache_url;
 const LIBRARY: &str = r#"library = step "library" "cat /machine/code >$out";"#;
 
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, fn()); 5] = [
+    let tests: [(&str, fn()); 6] = [
         ("a_later_release_repeats_no_download_and_no_import", later_release),
+        ("a_vote_is_for_the_output_that_nix_build_takes", selected_output),
         ("a_library_that_an_evaluation_has_forged_reaches_no_vote", forged_library),
         ("an_executable_bit_on_a_download_empties_the_store", executable_download),
         ("a_download_with_its_own_hash_in_place_of_zeros_is_not_kept", replaced_zeros),
@@ -65,6 +66,27 @@ fn later_release() {
         project.rebuild(&[]).exits(0);
         assert_eq!(project.take_steps(), steps, "{tag}");
         assert!(project.upstream.is_approved(&commit));
+    }
+}
+
+fn selected_output() {
+    let project = FlakeProject::new();
+    project.write_flake(
+        r#"both = stepWith { outputs = [ "doc" "out" ]; } "both" "echo >$doc; cp ${image "touch a"} $out"; app = "${both.out}";
+           doc = both.doc // { outputSpecified = true; };"#,
+    );
+    project.release("v1.0.0");
+
+    for (number, (package, code)) in
+        [("both^doc", 3), ("doc", 3), ("app", 0), ("both", 0), ("both^out", 0)].into_iter().enumerate()
+    {
+        let own_votes = format!("{}/votes/{number}", project.upstream.env.host());
+        let run = project.rebuild(&["--package", package, "--votes-to", &own_votes, "--retry"]).exits(code);
+        assert_eq!(
+            list_build_statuses(&run),
+            [if code == 0 { "v1.0.0 voted" } else { "v1.0.0 failed" }],
+            "{package}"
+        );
     }
 }
 
@@ -160,7 +182,13 @@ fn old_store() {
         assert_eq!(project.take_steps(), steps, "{tag}");
 
         if tag == "v1.0.0" {
-            project.run_shell("cd state/quorate-nix; mv checked-caches.json allowed-caches.json");
+            project.run_shell("cd state/quorate-nix; mv checked-caches.json allowed-caches.json; sleep 2");
         }
     }
+
+    // With the time of its registration in the old store, no later change of this path would be noticed.
+    let ages = "root=$PWD/state/quorate-nix/root; path=$(cd $root$NIX_STORE_DIR; ls -d *-fetched)
+        info=$(nix path-info --json --store \"local?root=$root&real=$root$NIX_STORE_DIR\" $NIX_STORE_DIR/$path)
+        time=${info#*registrationTime\\\":}; test ${time%%,*} -ge $(($(stat -c %W $root$NIX_STORE_DIR/$path) - 1))";
+    project.run_shell(ages);
 }
