@@ -1,7 +1,7 @@
 //! Reads the tags of a promotion while its image is judged, which saves round trips.
 
 use futures_util::FutureExt as _;
-use futures_util::future::try_join;
+use futures_util::future::{join, try_join};
 use quorate_clients::registry::RawManifest;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
@@ -19,7 +19,7 @@ pub(super) enum Attempt {
 }
 
 impl PromotionRun<'_> {
-    /// The result of `judge`, and the tags that it probably leads to. A refusal does not wait for them.
+    /// The result of `judge`, and the tags that it probably leads to. Without `--wait`, a refusal does not wait for them.
     pub(super) async fn read_tags_during<T>(
         &self,
         judge: impl Future<Output = Result<T, PromotionEarlyEnd>>,
@@ -33,7 +33,13 @@ impl PromotionRun<'_> {
 
         let pauses = self.context.registry.count_pauses();
         let read = Box::pin(self.fetch_tag_targets_and_tag_list(image.clone(), &tags));
-        let (judged, fetched): (_, Result<_, Error>) = try_join(judge, read.map(Ok)).await?;
+        let (judged, fetched): (_, Result<_, Error>) = if self.request.wait.is_some() {
+            // A later attempt would repeat each download that is cut off (invariant 27).
+            let (judged, fetched) = join(judge, read).await;
+            (judged?, fetched)
+        } else {
+            try_join(judge, read.map(Ok)).await?
+        };
 
         // During a pause of the registry, another job may have moved the tags.
         let is_outdated = fetched.is_ok() && self.context.registry.count_pauses() != pauses;

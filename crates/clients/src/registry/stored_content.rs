@@ -1,11 +1,14 @@
 //! When a client takes a manifest or blob from its [`ContentStore`] instead of downloading it.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
 
 use quorate_system::recently_used::RecentlyUsed;
 use quorate_system::sync::lock;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest, media_type};
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 use super::Registry;
 use super::content_store::ContentStore;
@@ -21,6 +24,8 @@ use super::transport::request::HttpCaches;
 const RUN_GENERATION_BYTES: usize = 6 << 20;
 /// The same for the records of [`SeenContent`].
 const SEEN_GENERATION_BYTES: usize = 1 << 20;
+/// After this time, a read no longer waits for another read of the same content, which may hang.
+const OWN_DOWNLOAD_STARTS_AFTER: Duration = Duration::from_secs(10);
 
 /// The store of a client, and the condition for its use.
 #[derive(Clone)]
@@ -43,7 +48,10 @@ enum Confirmation {
 
 /// What the repositories have returned or accepted, by the hash of its address.
 #[derive(Clone)]
-struct SeenContent(Arc<Mutex<RecentlyUsed<Digest, Sighting>>>);
+struct SeenContent {
+    sightings: Arc<Mutex<RecentlyUsed<Digest, Sighting>>>,
+    running_downloads: Arc<Mutex<BTreeMap<Digest, Weak<AsyncMutex<()>>>>>,
+}
 
 #[derive(Clone)]
 struct Sighting {
@@ -53,12 +61,12 @@ struct Sighting {
 
 impl SeenContent {
     fn find(&self, address: &str) -> Option<Sighting> {
-        lock(&self.0).get(Digest::of(address.as_bytes()))
+        lock(&self.sightings).get(Digest::of(address.as_bytes()))
     }
 
     fn record(&self, address: &str, sighting: Sighting) {
         let size = sighting.content_type.as_ref().map_or(0, String::len);
-        lock(&self.0).insert(Digest::of(address.as_bytes()), sighting, size);
+        lock(&self.sightings).insert(Digest::of(address.as_bytes()), sighting, size);
     }
 }
 
@@ -74,7 +82,10 @@ impl Registry {
             return self.clone();
         }
 
-        let seen = SeenContent(Arc::new(Mutex::new(RecentlyUsed::new(SEEN_GENERATION_BYTES))));
+        let seen = SeenContent {
+            sightings: Arc::new(Mutex::new(RecentlyUsed::new(SEEN_GENERATION_BYTES))),
+            running_downloads: Arc::default(),
+        };
         let store = ContentStore::new(RUN_GENERATION_BYTES, None);
         self.with_stored_content(store, Confirmation::OncePerRepository(seen))
     }
@@ -107,6 +118,13 @@ impl Registry {
         limit: u64,
         caches: HttpCaches,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
+        let _turn = match reference.target {
+            TagOrDigest::Digest(digest) => {
+                Box::pin(self.wait_for_other_download(&reference.repository, digest)).await
+            }
+            TagOrDigest::Tag(_) => None,
+        };
+
         let mut answer = HeadAnswer::Inconclusive;
         if let Some(StoredContent { store, confirmation }) = &self.stored {
             let confirmed = match confirmation {
@@ -135,6 +153,25 @@ impl Registry {
             }
         }
         Box::pin(self.download_after_head(reference, answer, limit, caches)).await
+    }
+
+    /// Lets steps that overlap share a download. The caller holds the result until it has stored the content.
+    pub(super) async fn wait_for_other_download(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+    ) -> Option<OwnedMutexGuard<()>> {
+        let turn = {
+            let mut running = lock(&self.seen_content()?.running_downloads);
+            running.retain(|_, turn| turn.strong_count() > 0);
+            let known =
+                running.entry(Digest::of(format_blob_address(repository, digest).as_bytes())).or_default();
+            let turn = known.upgrade().unwrap_or_default();
+            *known = Arc::downgrade(&turn);
+            turn
+        };
+        let limit = OWN_DOWNLOAD_STARTS_AFTER.min(self.time_left());
+        tokio::time::timeout(limit, turn.lock_owned()).await.ok()
     }
 
     /// Sends a HEAD request, if its answer can save the download.

@@ -50,6 +50,7 @@ impl Registry {
 
         let has_expected_size =
             |bytes: &Vec<u8>| size.map_or(bytes.len() as u64 <= limit, |size| bytes.len() as u64 == size);
+        let _turn = Box::pin(self.wait_for_other_download(repository, digest)).await;
         if let Some(bytes) = self.find_stored_blob(repository, digest).filter(has_expected_size) {
             self.count_held_bytes(&bytes)?;
             return Ok(Some(bytes));
