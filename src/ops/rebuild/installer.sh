@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154 # `installer.rs` puts the settings before this text.
-account=quorate-builder
+account='quorate-builder'
 home=/var/lib/$account
 settings=/etc/$account
 unit=/etc/systemd/system/$account@.service
@@ -14,10 +14,9 @@ print_service_path() {
     sed -n 's/^Environment=PATH=//p' unit
 }
 
-find_program() (
-    PATH=$(print_service_path)
-    command -v "$1"
-)
+find_program() {
+    PATH=$(print_service_path) command -v "$1"
+}
 
 check_machine() {
     missing=
@@ -198,7 +197,7 @@ main() {
     work=$(mktemp -d)
     trap 'if [ -t 0 ]; then stty echo; fi; rm -rf "$work"' EXIT
     trap 'exit 130' INT TERM
-    cd "$work"
+    cd "$work" || exit
     mkdir files
     write_files
 
