@@ -24,15 +24,19 @@ fn main() {
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
+    measure_large_input();
+    if std::env::args().any(|argument| argument == "large") {
+        return;
+    }
+
     let peers = Peers::discover();
     let nix2container = peers.path_of(Peer::Nix2container).expect("nix2container is installed");
 
-    println!("| the release compiles | `nix build` | `quorate rebuild` | ratio |\n|---|---|---|---|");
+    println!("\n| the release compiles | `nix build` | `quorate rebuild` | ratio |\n|---|---|---|---|");
     for functions in [1, 2_000] {
         let [plain, ours] = measure_next_release(nix2container, functions);
         println!("| {functions} functions | {plain:.2} s | {ours:.2} s | {:.2} |", ours / plain);
     }
-    measure_large_input();
 }
 
 /// A locked input with 50,000 files and 190 MB stands for nixpkgs.
@@ -51,7 +55,7 @@ fn measure_large_input() {
         env.path("machine/input.tar.gz").display()
     );
 
-    println!("\n| with a large input | time | processor time |\n|---|---|---|");
+    println!("| with a large input | time | processor time |\n|---|---|---|");
     for (release, tag) in [("first", "v1.0.0"), ("later", "v1.1.0")] {
         let packages =
             format!(r#"app = image "echo ${{builtins.readFile "${{inputs.large}}/0/0.nix"}} >{tag}";"#);
