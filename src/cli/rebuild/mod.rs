@@ -113,7 +113,7 @@ pub(super) struct RebuildArgs {
         conflicts_with_all = ["images", "source", "every", "dry_run", "build_only", "sign_only"]
     )]
     check: bool,
-    /// Print a script that installs this builder as a service
+    /// Print a script that installs this as a service
     ///
     /// Read the script, and run it as root on a machine with systemd. It stores the options of this command, and asks for the
     /// registry login. Without `--key`, it generates the key there. To change the options, print and run a new script.
