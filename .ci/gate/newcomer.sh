@@ -6,7 +6,10 @@
 readonly COMPILER='cc gcc ar as ld nm objcopy ranlib strip'
 readonly SHELL_AND_UTILITIES='sh awk basename cat chmod cmp cp cut date dd diff dirname env expr false find
     grep head id kill ln ls mkdir mkfifo mktemp mv od printf pwd rm rmdir sed sleep sort tail tar tee test
-    touch tr true uname uniq unshare wc xargs'
+    touch tr true uname uniq wc xargs'
+# What Docker leaves to root by default.
+readonly CONTAINER_CAPABILITIES=-all,+audit_write,+chown,+dac_override,+fowner,+fsetid,+kill,+mknod,+net_bind_service,\
++net_raw,+setfcap,+setgid,+setpcap,+setuid,+sys_chroot
 
 is_fresh_clone=false
 
@@ -88,7 +91,7 @@ as_a_newcomer() {
 }
 
 # Runs a command of the README with settings that a contributor may have: the `GIT_DIR` of a hook, signed commits, a
-# company's proxy, and no certificate authorities, as in the sandbox of Nix. No test may depend on them, or write to that
+# company's proxy, and a container without certificate authorities. No test may depend on them, or write to that
 # repository: as_a_contributor COMMAND
 as_a_contributor() {
     local repository=$scratch/contributor.git before name
@@ -98,7 +101,9 @@ as_a_contributor() {
     printf '[commit]\ngpgsign = true\n[tag]\ngpgsign = true\n' >"$scratch/home/.config/git/config"
     (
         export GIT_DIR=$repository XDG_CONFIG_HOME=$scratch/home/.config
-        hide_system_certificates
+        export SSL_CERT_FILE=/no-cert-file.crt
+        unset SSL_CERT_DIR
+        run_tests_as_in_a_container
         unset no_proxy NO_PROXY
         # Nothing listens on this port.
         for name in http_proxy https_proxy HTTP_PROXY HTTPS_PROXY; do export "$name=http://127.0.0.1:1"; done
@@ -107,21 +112,30 @@ as_a_contributor() {
     diff <(echo "$before") <(hash_folder "$repository")
 }
 
-# The variables only reach the tests themselves. For the programs that they start, the files must be hidden too.
-hide_system_certificates() {
-    local hide
-    hide="$(type -P mount) -t tmpfs none /etc/ssl/certs"
-    export SSL_CERT_FILE=/no-cert-file.crt
-    unset SSL_CERT_DIR
-    if ! unshare --mount sh -c "$hide" 2>/dev/null; then
-        echo "note: without root and a mount namespace, the programs that tests start still see the system's certificates"
+# Runs each test program as root runs it in an ordinary container: with Docker's default capabilities, without namespaces of
+# its own, and without the system's certificates. The kernel refuses user namespaces after `chroot`, and all others without
+# `sys_admin`, with the same error as Docker's filter.
+run_tests_as_in_a_container() {
+    if ! unshare --mount true 2>/dev/null; then
+        echo "note: without root and a mount namespace, the tests do not run as in a container"
         return
     fi
-    cat >"$scratch/bare-runner" <<RUNNER
+
+    mkdir -p "$scratch/container"
+    cat >"$scratch/in-container" <<SCRIPT
+$(type -P mount) -t tmpfs none /etc/ssl/certs
+$(type -P mount) --rbind / "$scratch/container"
+exec $(type -P chroot) "$scratch/container" env --chdir="\$PWD" \\
+    $(type -P setpriv) --bounding-set=$CONTAINER_CAPABILITIES "\$@"
+SCRIPT
+    cat >"$scratch/container-runner" <<RUNNER
 #!/bin/sh
-exec $(type -P unshare) --mount sh -c '$hide && exec "\$@"' sh "$scratch/runner" "\$@"
+exec $(type -P unshare) --mount sh -e "$scratch/in-container" "$scratch/runner" "\$@"
 RUNNER
-    set_runner "$scratch/bare-runner"
+    set_runner "$scratch/container-runner"
+
+    # shellcheck disable=SC2016 # for the shell in the container
+    "$scratch/container-runner" sh -c 'for kind in user mount; do ! unshare "--$kind" true 2>/dev/null || exit; done'
 }
 
 hash_folder() {
