@@ -188,7 +188,7 @@ RUNNER
     run_peer_tests "$1"
 }
 
-# Tests in which Nix builds for a vote. `rebuild` refuses root for that, and the sandbox of Nix needs a real other account:
+# Tests in which Nix builds for a vote. The sandbox of Nix needs a real account other than root:
 # without_root COMMAND…
 without_root() {
     if ((EUID == 0)); then
@@ -320,7 +320,7 @@ print_version() {
 # Installs `quorate` from a crate and from a repository, for the stage `elsewhere`. Debug builds take a fifth of the time.
 install_with_cargo() {
     local here="$PWD" away="$scratch/away" built="${CARGO_TARGET_DIR:-$PWD/target}/elsewhere" version install name crate=()
-    local libraries=(quorate-{admission,clients,cluster,diagnosis,image,init,judge}
+    local libraries=(quorate-{admission,clients,cluster,diagnosis,edit,image,init,judge}
         quorate-{rebuild,report,storage,system,terminal,types,verify,version})
     version="$(print_version)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
