@@ -13,8 +13,6 @@ updates:
       crates:
         patterns: ["*"]
     ignore:
-      # These are pinned (ARCHITECTURE.md). `.ci/newest-sigstore` looks for corrections in later versions.
-      - dependency-name: sigstore-*
       # A new version of a compressor may change the digests of images.
       - dependency-name: zlib-rs
       - dependency-name: zstd*

@@ -125,24 +125,3 @@ jobs:
         with:
           name: mutants-${{ matrix.shard }}
           path: target/mutants.out
-
-  newest-sigstore:
-    if: vars.RUN_TESTS == 'true' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
-    steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
-        with:
-          persist-credentials: false
-      # The newest sigstore-verify may need the newest compiler.
-      - name: Rust
-        run: |
-          rustup toolchain install stable --profile minimal
-          rustup default stable
-      - name: No bundle is accepted by quorate alone
-        run: bash .ci/newest-sigstore
-      - if: failure()
-        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
-        with:
-          name: bundles
-          path: target/newest-sigstore/bundles

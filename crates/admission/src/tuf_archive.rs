@@ -58,7 +58,8 @@ impl TufCacheArchive {
             }
 
             let fetched = Timestamp::from_second(repository.fetched).map_err(io::Error::other)?;
-            File::create(folder.join(LAST_FETCH_FILE))?.set_modified(fetched.into())?;
+            let fetched = fetched.try_into().map_err(io::Error::other)?;
+            File::create(folder.join(LAST_FETCH_FILE))?.set_modified(fetched)?;
         }
         Ok(())
     }

@@ -198,7 +198,8 @@ fn parse_time_of_theft(text: &str) -> Result<Revocation, String> {
     if text == "always" {
         return Ok(Revocation::Compromised);
     }
-    let start_of_day = |_| text.parse::<Date>()?.to_zoned(TimeZone::UTC).map(|start| start.timestamp());
+    let start_of_day =
+        |_| text.parse::<Date>()?.to_zoned_datetime(TimeZone::UTC).map(|start| start.timestamp());
     // A time without an offset would parse as its date.
     let time =
         if text.contains(':') { text.parse::<Timestamp>() } else { text.parse().or_else(start_of_day) };

@@ -146,7 +146,7 @@ fn find_line<'a>(text: &'a str, start: &str) -> &'a str {
 /// A time in whole seconds that is later than all steps so far, and that has passed.
 fn wait_for_next_second() -> String {
     let next = Timestamp::from_second(Timestamp::now().as_second() + 1).unwrap();
-    wait_for_expiry("the next second", SystemTime::from(next));
+    wait_for_expiry("the next second", SystemTime::try_from(next).unwrap());
     next.to_string()
 }
 

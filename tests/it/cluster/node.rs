@@ -255,7 +255,7 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     env.bed.registry.add_fault(Fault::status(503).path(&good.images[1].manifest_digest));
     pull(true, "so cached votes decided");
     node.write("cluster.toml", &format!("stale = \"1s\"\n{ENFORCE}"));
-    wait_for_expiry("the kept votes", (node.last_fetch_time() + Duration::from_secs(2)).into());
+    wait_for_expiry("the kept votes", (node.last_fetch_time() + Duration::from_secs(2)).try_into().unwrap());
     pull(false, "registry-server-error");
     // A dissent counts, even if the votes of the other platform cannot be read.
     node.write("cluster.toml", ENFORCE);

@@ -97,7 +97,9 @@ fn a_certificate_that_expires_soon_gets_an_event() {
     let key = rcgen::KeyPair::from_pem(&fs::read_to_string(env.path("hook/tls.key")).unwrap()).unwrap();
     let mut params = rcgen::CertificateParams::default();
     params.not_after =
-        std::time::SystemTime::from(Timestamp::now() + SignedDuration::from_hours(29 * 24)).into();
+        std::time::SystemTime::try_from(Timestamp::now() + SignedDuration::from_hours(29 * 24))
+            .unwrap()
+            .into();
     env.write("hook/tls.crt", params.self_signed(&key).unwrap().pem());
 
     let _replica = start_replica(&env, &[]);

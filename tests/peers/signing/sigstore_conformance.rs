@@ -126,7 +126,7 @@ impl CryptoProvider for RingAndP256 {
         if scheme != SigningScheme::EcdsaP256Sha256 {
             return RING.verify_prehashed(scheme, key, digest, signature);
         }
-        let failed = |error| sigstore_crypto::Error::Verification(format!("P-256: {error}"));
+        let failed = |_| sigstore_crypto::Error::SignatureInvalid { scheme };
         let key = p256::ecdsa::VerifyingKey::from_sec1_bytes(key).map_err(failed)?;
         let signature = p256::ecdsa::Signature::from_der(signature).map_err(failed)?;
         key.verify_prehash(digest, &signature).map_err(failed)

@@ -197,7 +197,7 @@ pub(crate) fn parse_retry_after(headers: &HeaderMap, now: SystemTime) -> Option<
     }
 
     let date: Timestamp = DateTimeParser::new().parse_timestamp(text).ok()?;
-    Some(SystemTime::from(date).duration_since(now).unwrap_or(Duration::ZERO))
+    Some(SystemTime::try_from(date).ok()?.duration_since(now).unwrap_or(Duration::ZERO))
 }
 
 #[cfg(test)]

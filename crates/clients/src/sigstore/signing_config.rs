@@ -75,15 +75,17 @@ impl SigningServices {
                 .hint("it must be a Sigstore SigningConfig of version 0.2")
         };
         let config = SigningConfig::from_json(text).map_err(|error| unusable(error.to_string()))?;
-        let pick = |what, services: &[ServiceEndpoint], versions: &[u32], config: &ServiceConfiguration| {
-            select_services(services, versions, &parse_service_count(config)?, now)
-                .map_err(|why| format!("{what}: {why}"))
-        };
+        let pick =
+            |what, services: &[ServiceEndpoint], versions: &[u32], config: Option<ServiceConfiguration>| {
+                // Without a configuration, any one service is enough.
+                select_services(services, versions, &parse_service_count(&config.unwrap_or_default())?, now)
+                    .map_err(|why| format!("{what}: {why}"))
+            };
 
         let logs = if config.rekor_tlog_urls.is_empty() {
             Vec::new()
         } else {
-            pick("rekorTlogUrls", &config.rekor_tlog_urls, REKOR_VERSIONS, &config.rekor_tlog_config)
+            pick("rekorTlogUrls", &config.rekor_tlog_urls, REKOR_VERSIONS, config.rekor_tlog_config)
                 .map_err(unusable)?
         };
         let logs = logs
@@ -97,7 +99,7 @@ impl SigningServices {
         let tsas = if config.tsa_urls.is_empty() {
             Vec::new()
         } else {
-            pick("tsaUrls", &config.tsa_urls, TSA_VERSIONS, &config.tsa_config).map_err(unusable)?
+            pick("tsaUrls", &config.tsa_urls, TSA_VERSIONS, config.tsa_config).map_err(unusable)?
         };
 
         let fulcio = if config.ca_urls.is_empty() {

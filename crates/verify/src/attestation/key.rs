@@ -158,7 +158,7 @@ impl PublicKey {
 }
 
 /// Whether an Ed25519 key, or the point R of an Ed25519 signature, has small order or a non-canonical encoding.
-pub(super) fn begins_with_weak_ed25519_point(key_or_signature: &[u8]) -> bool {
+fn begins_with_weak_ed25519_point(key_or_signature: &[u8]) -> bool {
     key_or_signature.first_chunk().is_some_and(|point| is_weak_ed25519(*point))
 }
 

@@ -15,6 +15,7 @@ pub mod pem;
 pub mod predicate;
 pub mod provenance;
 pub mod provider;
+mod rekor_v2;
 pub mod signer;
 pub mod source;
 pub mod statement;

@@ -69,7 +69,9 @@ impl NamedTrusts {
                     continue;
                 }
 
-                match PublicKey::from_ed25519(&log.key).or_else(|_| PublicKey::from_p256_point(&log.key)) {
+                match PublicKey::from_ed25519(log.key.as_bytes())
+                    .or_else(|_| PublicKey::from_p256_point(log.key.as_bytes()))
+                {
                     Ok(key) => {
                         logs.push(MonitoredLog {
                             log,
@@ -188,10 +190,8 @@ impl MonitoredLog<'_> {
             root: Digest::from_bytes(*checkpoint.root_hash().as_bytes()),
         };
 
-        let missing_cosignatures = self
-            .witnesses
-            .iter()
-            .find_map(|witnesses| witnesses.describe_missing_cosignatures(Some(&checkpoint)));
+        let missing_cosignatures =
+            self.witnesses.iter().find_map(|witnesses| witnesses.describe_missing_cosignatures(&checkpoint));
         if let Some(why) = missing_cosignatures
             && !is_known(&head)
         {

@@ -7,8 +7,6 @@ use ring::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use sigstore_crypto::{CryptoProvider, Error, HashContext, Result, SigningScheme};
 use sigstore_types::HashAlgorithm;
 
-use super::key::begins_with_weak_ed25519_point;
-
 /// The provider that `quorate::init` installs.
 pub static RING: RingProvider = RingProvider;
 
@@ -76,18 +74,9 @@ impl CryptoProvider for RingProvider {
     }
 
     fn verify_raw(&self, scheme: SigningScheme, key: &[u8], data: &[u8], signature: &[u8]) -> Result<()> {
-        let invalid = || Error::Verification(format!("the {} signature is invalid", scheme.name()));
-
-        // `ring` accepts points of small order. Anyone can sign for such a key.
-        if scheme == SigningScheme::Ed25519
-            && (begins_with_weak_ed25519_point(key) || begins_with_weak_ed25519_point(signature))
-        {
-            return Err(invalid());
-        }
-
         UnparsedPublicKey::new(verification_algorithm(scheme)?, key)
             .verify(data, signature)
-            .map_err(|_| invalid())
+            .map_err(|_| Error::SignatureInvalid { scheme })
     }
 
     /// `ring` cannot verify a signature over a digest. No bundle that `quorate` accepts needs it.
@@ -104,7 +93,7 @@ mod tests {
     fn a_scheme_that_ring_lacks_is_unsupported_and_not_invalid() {
         let verify = |scheme| RING.verify_raw(scheme, b"key", b"data", b"signature");
         assert!(matches!(verify(SigningScheme::MlDsa65), Err(Error::UnsupportedAlgorithm(_))));
-        assert!(matches!(verify(SigningScheme::EcdsaP256Sha256), Err(Error::Verification(_))));
+        assert!(matches!(verify(SigningScheme::EcdsaP256Sha256), Err(Error::SignatureInvalid { .. })));
 
         let over_digest =
             RING.verify_prehashed(SigningScheme::EcdsaP256Sha256, b"key", &[0; 32], b"signature");

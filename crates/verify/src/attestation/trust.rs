@@ -5,11 +5,11 @@ use std::fmt;
 use std::num::NonZeroUsize;
 
 use jiff::Timestamp;
+use sigstore_crypto::VerificationKey;
 use sigstore_trust_root::{TimeRange, TrustedRoot};
 use sigstore_types::{Checkpoint, LogId};
 use sigstore_verify::Verifier;
 use url::Url;
-use x509_cert::spki::SubjectPublicKeyInfoRef;
 
 use super::authorities::CertificateAuthorities;
 use super::operators::{self, LogOperators};
@@ -66,8 +66,8 @@ pub struct NamedTrusts(BTreeMap<String, SigstoreTrust>);
 /// A trusted log. Its verifier has only this log's key, so another log cannot prove its entries.
 pub(super) struct TrustedLog {
     pub(super) id: LogId,
-    /// The raw public key. Logs with the same key count as one log, even with different IDs.
-    pub(super) key: Vec<u8>,
+    /// Logs with the same key count as one log, even with different IDs.
+    pub(super) key: VerificationKey,
     /// The base URL.
     pub(super) url: String,
     /// The base URL without the scheme, which most logs use as their checkpoint origin.
@@ -76,6 +76,8 @@ pub(super) struct TrustedLog {
     pub(super) operator: Option<String>,
     pub(super) valid_for: Option<TimeRange>,
     pub(super) verifier: Verifier,
+    /// Whether `verifier` knows the origin of this log, which it needs to check the proofs of a Rekor v2.
+    pub(super) verifier_knows_origin: bool,
 }
 
 impl NamedTrusts {
@@ -131,20 +133,21 @@ impl SigstoreTrust {
 
         let mut logs = Vec::new();
         for (at, log) in root.tlogs.iter().enumerate() {
-            let key = SubjectPublicKeyInfoRef::try_from(log.public_key.raw_bytes.as_bytes())
+            let key = VerificationKey::from_spki(&log.public_key.raw_bytes)
                 .map_err(|error| TrustError::Malformed(format!("a log's key: {error}")))?;
             let name = operators::log_name_from_url(&log.base_url);
             let root_operator = root_operators.get(at).and_then(Option::as_deref);
 
             logs.push(TrustedLog {
                 id: log.log_id.clone(),
-                key: key.subject_public_key.raw_bytes().to_vec(),
+                key,
                 operator: operators.find_operator(name, &log.log_id.key_id.to_string(), root_operator),
                 url: log.base_url.clone(),
                 // A log without a URL is named after its ID.
                 name: if name.is_empty() { log.log_id.key_id.to_string() } else { name.to_owned() },
                 valid_for: log.public_key.valid_for,
                 verifier: verifier_for(std::slice::from_ref(log))?,
+                verifier_knows_origin: is_only_a_host(&log.base_url),
             });
         }
 
@@ -185,6 +188,15 @@ impl SigstoreTrust {
     #[must_use]
     pub fn with_tuf_url(self, url: Option<&str>) -> Self {
         Self { tuf_url: url.and_then(|url| url.parse().ok()), ..self }
+    }
+
+    /// This trust, in which only `quorate` checks the proofs of a Rekor v2, as for a log with a port in its URL.
+    #[cfg(test)]
+    pub(super) fn without_proof_checks_of_library(mut self) -> Self {
+        for log in &mut self.logs {
+            log.verifier_knows_origin = false;
+        }
+        self
     }
 
     pub(crate) fn has_root(&self, json: &[u8]) -> bool {
@@ -277,13 +289,6 @@ impl TrustedLog {
         })
     }
 
-    /// Whether a signature line has the key ID of this log, but another name than the checkpoint's origin.
-    pub(super) fn has_misnamed_signature(&self, checkpoint: &Checkpoint) -> bool {
-        let id = self.id.key_id.as_bytes();
-        let mut lines = checkpoint.signatures().iter();
-        lines.any(|line| id.starts_with(line.key_id.as_bytes()) && line.name != checkpoint.origin())
-    }
-
     /// The name of the log without port and path.
     fn host(&self) -> &str {
         let host = self.name.split('/').next().unwrap_or_default();
@@ -305,12 +310,21 @@ impl fmt::Debug for SigstoreTrust {
     }
 }
 
+/// Whether the URL of a log has nothing but a scheme and a host, as each public log has. `sigstore-verify` takes the
+/// normalised host for the origin, so a host in upper case or in brackets does not count.
+fn is_only_a_host(url: &str) -> bool {
+    let name = operators::log_name_from_url(url);
+    let has_that_host = |url: Url| matches!(url.scheme(), "http" | "https") && url.host_str() == Some(name);
+
+    !name.starts_with('[') && Url::parse(url).is_ok_and(has_that_host)
+}
+
 /// Removes the operator of each log whose key another operator also uses.
 ///
 /// Two operators with one key can each sign for the log of the other operator, so neither counts.
 fn clear_operators_with_shared_keys(logs: &mut [TrustedLog]) {
     let has_shared_key = |log: &TrustedLog| {
-        let mut others = logs.iter().filter(|other| other.key == log.key);
+        let mut others = logs.iter().filter(|other| other.key.as_bytes() == log.key.as_bytes());
         others.any(|other| other.operator.is_some() && other.operator != log.operator)
     };
     let shared: Vec<bool> = logs.iter().map(|log| log.operator.is_some() && has_shared_key(log)).collect();
@@ -327,7 +341,7 @@ fn check_requirement_can_be_met(
     root: &TrustedRoot,
     logs: &[TrustedLog],
 ) -> Result<(), TrustError> {
-    let keys: BTreeSet<_> = logs.iter().map(|log| &log.key).collect();
+    let keys: BTreeSet<_> = logs.iter().map(|log| log.key.as_bytes()).collect();
     let operator_count =
         operators::count_distinct_operators(logs.iter().map(|log| log.operator.as_deref())).min(keys.len());
 

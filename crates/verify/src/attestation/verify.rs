@@ -11,7 +11,9 @@ use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
 use quorate_types::text::truncate_explanation;
 use sigstore_crypto::KeyAlgorithm;
-use sigstore_types::{DerCertificate, DerPublicKey, KindVersion, Sha256Hash, TransparencyLogEntry};
+use sigstore_types::{
+    Checkpoint, DerCertificate, DerPublicKey, KindVersion, Sha256Hash, TransparencyLogEntry,
+};
 use sigstore_verify::{
     CertificateError, Error, Policy, PublicKeyVerificationPolicy, TimestampError, TransparencyLogError,
     VerificationPolicy, VerificationResult, Verifier,
@@ -24,7 +26,7 @@ use super::signer::CertificateMatch;
 use super::trust::{TransparencyRequirement, TrustedLog};
 use super::{
     AcceptedSigner, Bundle, CertificateIdentity, Provenance, PublicKey, RawBundle, Signer, SigstoreTrust,
-    Statement, WitnessQuorum, operators,
+    Statement, WitnessQuorum, operators, rekor_v2,
 };
 
 /// A statement with a verified signature, certificate, log entries and time.
@@ -518,7 +520,7 @@ fn verify_log_entries(
         check_entry_type_and_log(trust, entry)?;
         let (verified, log) = verify_log_entry(check, entry)?;
         times.extend(verified);
-        logs.insert(&log.key);
+        logs.insert(log.key.as_bytes());
         log_operators.push(log.operator.as_deref());
     }
 
@@ -603,7 +605,7 @@ fn verify_log_entry<'a>(
         return Err((Reason::LogProof, "the entry has no inclusion proof".to_owned()));
     };
     let checkpoint = proof.checkpoint.checkpoint();
-    let origin = checkpoint.map_or("nothing", sigstore_types::Checkpoint::origin);
+    let origin = checkpoint.map_or("nothing", Checkpoint::origin);
 
     // Logs with one key differ in their names, or in the time in which the key is valid.
     let mut first_error = None;
@@ -630,28 +632,29 @@ fn verify_entry_in_log(
     let LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times } = check;
     let kind = entry.kind_version;
     let is_v2 = kind == KindVersion::HashedRekordV002;
-    let checkpoint = proof.checkpoint.checkpoint();
 
     // Verifiers differ in which of these values they use, so all must agree. Exception: in Rekor v1, the
     // entry's index counts all shards of the log, and the proof's index only one.
-    let is_consistent = checkpoint.is_some_and(|checkpoint| {
+    let is_consistent = |checkpoint: &&Checkpoint| {
         (checkpoint.tree_size(), checkpoint.root_hash()) == (proof.tree_size, &proof.root_hash)
-    });
-    if !is_consistent || is_v2 && proof.log_index != entry.log_index {
+            && (!is_v2 || proof.log_index == entry.log_index)
+    };
+    let Some(checkpoint) = proof.checkpoint.checkpoint().filter(is_consistent) else {
         return Err((
             Reason::LogProof,
             "the proof has another index, size or root than the entry or the checkpoint".to_owned(),
         ));
+    };
+
+    if is_v2 {
+        rekor_v2::verify_inclusion(log, entry, proof, checkpoint).map_err(|why| (Reason::LogProof, why))?;
     }
 
-    // The verifier ignores the names in signature lines. A Rekor v2 signs under its origin.
-    if is_v2 && checkpoint.is_some_and(|checkpoint| log.has_misnamed_signature(checkpoint)) {
-        let detail = "the log's signature has another name than the origin of the checkpoint";
-        return Err((Reason::LogProof, detail.to_owned()));
-    }
-
-    let max_timestamps = if timestamp_times.is_empty() { usize::MAX } else { 1 };
-    let selection = ProofSelection { entry: Some(entry), max_timestamps };
+    let selection = ProofSelection {
+        entry: Some(entry),
+        checks_inclusion: !is_v2 || log.verifier_knows_origin,
+        max_timestamps: if timestamp_times.is_empty() { usize::MAX } else { 1 },
+    };
     let result = run_verifier(raw_bundle, signer, trust, &log.verifier, selection)?;
 
     // For Rekor v1, the verifier accepts an entry with the certificate's key instead of the certificate, and
@@ -663,11 +666,6 @@ fn verify_entry_in_log(
         ));
     }
 
-    // The verifier compares only one of the two with the bundle. A monitor could read the other one.
-    if is_v2 && has_key_and_certificate(entry) {
-        return Err((Reason::LogEntry, "the entry has both a key and a certificate".to_owned()));
-    }
-
     // The verifier ignores some fields of the entry, such as its kind.
     if !is_visible_to_monitor(entry.canonicalized_body.as_bytes(), raw_bundle, signer) {
         let detail = "a monitor would not find this signer and statement in the entry";
@@ -675,7 +673,7 @@ fn verify_entry_in_log(
     }
 
     // A defence against a later `sigstore-verify` that succeeds without this check.
-    if !result.tlog_verified() {
+    if selection.checks_inclusion && !result.tlog_verified() {
         return Err((Reason::LogProof, "the log entry was not verified".to_owned()));
     }
 
@@ -689,7 +687,7 @@ fn verify_entry_in_log(
         ));
     }
 
-    // Entries of Rekor v2 are always for P-256 keys, but the verifier does not check the type.
+    // The verifier also accepts entries of Rekor v2 for other keys, which `quorate` never writes.
     let algorithm = match signer {
         Signer::Key(key) => Some(key.algorithm()),
         Signer::Certificate(_) => result.certificate().map(|certificate| certificate.key_algorithm),
@@ -709,14 +707,17 @@ fn verify_entry_in_log(
 /// The log entry and the timestamps of a bundle that one run of the verifier checks.
 #[derive(Clone, Copy)]
 struct ProofSelection<'a> {
+    /// The verifier always checks that the entry describes the bundle.
     entry: Option<&'a TransparencyLogEntry>,
+    /// Whether it also checks that the entry is in the log.
+    checks_inclusion: bool,
     /// Only the first of the timestamps, up to this number.
     max_timestamps: usize,
 }
 
 impl ProofSelection<'_> {
     /// All timestamps, and no log entry.
-    const ONLY_TIMESTAMPS: Self = Self { entry: None, max_timestamps: usize::MAX };
+    const ONLY_TIMESTAMPS: Self = Self { entry: None, checks_inclusion: false, max_timestamps: usize::MAX };
 }
 
 /// Runs the verifier of the `sigstore-*` crates on a part of the bundle.
@@ -725,7 +726,7 @@ fn run_verifier(
     signer: &Signer,
     trust: &SigstoreTrust,
     verifier: &Verifier,
-    ProofSelection { entry, max_timestamps }: ProofSelection<'_>,
+    ProofSelection { entry, checks_inclusion, max_timestamps }: ProofSelection<'_>,
 ) -> Result<VerificationResult, RejectionReason> {
     let material = &raw_bundle.inner.verification_material;
     let timestamps = &material.timestamp_verification_data.rfc3161_timestamps;
@@ -748,12 +749,12 @@ fn run_verifier(
     match signer {
         Signer::Key(key) => {
             let policy = PublicKeyVerificationPolicy::new(DerPublicKey::new(key.to_der()));
-            run(&if entry.is_some() { policy } else { policy.skip_tlog_unsafe() })
+            run(&if checks_inclusion { policy } else { policy.skip_tlog_unsafe() })
         }
         Signer::Certificate(_) => {
             // `find_trust_for_identity` has matched the identity. This run proves that the certificate is genuine.
             let mut policy = VerificationPolicy::any_identity();
-            if entry.is_none() {
+            if !checks_inclusion {
                 policy = policy.skip_tlog_unsafe();
             }
             if !trust.requires_sct {
@@ -840,29 +841,15 @@ pub(super) fn is_visible_to_monitor(entry: &[u8], raw_bundle: &RawBundle, signer
     has_digest && signers == [expected_signer]
 }
 
-/// Whether an entry of Rekor v2 names its signer both by a key and by a certificate.
-fn has_key_and_certificate(entry: &TransparencyLogEntry) -> bool {
-    let body: serde_json::Value =
-        serde_json::from_slice(entry.canonicalized_body.as_bytes()).unwrap_or_default();
-    body.pointer("/spec/hashedRekordV002/signature/verifier")
-        .is_some_and(|signer| !signer["publicKey"].is_null() && !signer["x509Certificate"].is_null())
-}
-
 /// The reason code for an error of the verifier.
 fn reason_for_verifier_error(error: &Error) -> Reason {
     match error {
-        Error::SignatureInvalid(_) => Reason::SignatureInvalid,
+        Error::SignatureInvalid { .. } => Reason::SignatureInvalid,
         Error::Certificate(error) => match error {
             CertificateError::NoValidAuthority { .. }
             | CertificateError::NotYetValid { .. }
             | CertificateError::Expired { .. } => Reason::CertificateTime,
-            // The verifier reports the cause of an invalid chain only as text.
-            CertificateError::ChainInvalid(why)
-                if why.contains("CertNotValidYet") || why.contains("CertExpired") =>
-            {
-                Reason::CertificateTime
-            }
-            CertificateError::Sct(_) => Reason::CertificateSct,
+            CertificateError::SctMissing | CertificateError::Sct(_) => Reason::CertificateSct,
             CertificateError::Malformed(_) => Reason::CertificateMalformed,
             _ => Reason::CertificateUntrusted,
         },
@@ -872,10 +859,13 @@ fn reason_for_verifier_error(error: &Error) -> Reason {
         Error::TransparencyLog(
             TransparencyLogError::EntryMismatch(_) | TransparencyLogError::MalformedEntry(_),
         )
-        | Error::ArtifactMismatch(_)
+        | Error::ArtifactMismatch { .. }
         | Error::UnsupportedBundle(_) => Reason::LogEntry,
         // The verifier compares with the system clock.
-        Error::TransparencyLog(TransparencyLogError::IntegratedTime(_)) => Reason::TimeInFuture,
+        Error::TransparencyLog(
+            TransparencyLogError::IntegratedTimeInFuture { .. }
+            | TransparencyLogError::IntegratedTimeOutsideCertificate { .. },
+        ) => Reason::TimeInFuture,
         // The verifier reports malformed proofs as errors of the bundle.
         Error::TransparencyLog(_) | Error::Bundle(_) => Reason::LogProof,
         Error::Timestamp(TimestampError::NoVerifiedTimestamp(_)) => Reason::NoVerifiedTime,

@@ -335,13 +335,11 @@ impl WitnessQuorum {
 
     /// Why `checkpoint` lacks cosignatures; `None` if it has enough. One invalid cosignature of a trusted
     /// witness is enough to reject it, as C2SP `signed-note` advises. Other witnesses are ignored.
-    pub(super) fn describe_missing_cosignatures(&self, checkpoint: Option<&Checkpoint>) -> Option<String> {
+    pub(super) fn describe_missing_cosignatures(&self, checkpoint: &Checkpoint) -> Option<String> {
         let mut missing = Vec::new();
         for witness in &self.trusted {
             // The time of the cosignature does not matter: the witness's clock may be wrong.
-            let status = checkpoint
-                .map_or(CosignatureStatus::Missing, |checkpoint| witness.check_cosignatures(checkpoint));
-            match status {
+            match witness.check_cosignatures(checkpoint) {
                 CosignatureStatus::ValidAt(_) => {}
                 CosignatureStatus::Invalid => {
                     return Some(format!("the cosignature of {witness} is invalid"));
@@ -458,7 +456,7 @@ mod tests {
         assert_eq!(witness.cosigned_at(&checkpoint), None);
         let both = WitnessQuorum::new(NonZeroUsize::MIN, vec![witness, other]).unwrap();
         assert!(
-            both.describe_missing_cosignatures(Some(&checkpoint))
+            both.describe_missing_cosignatures(&checkpoint)
                 .unwrap()
                 .contains("(ML-DSA-44, which this version")
         );

@@ -4,7 +4,7 @@ use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, RekorV1, RekorV2, Tsa, keyless_root};
 use serde_json::{Value, json};
 
-use super::recorded_bundles::TestTrust;
+use super::outcomes::TestTrust;
 use super::samples::commit;
 use super::signing::{self, KeyPair};
 use crate::attestation::signer::SanPattern;

@@ -12,7 +12,7 @@ use super::certificate_fixture::{
     CertificateFixture, GITHUB, SAN, Services, github_signer, job_claims, matcher,
 };
 use super::edits::{text_at, with_field, with_flipped_bit};
-use super::recorded_bundles::{Mismatches, TestTrust, outcome, verify_bundle};
+use super::outcomes::{Mismatches, TestTrust, outcome, verify_bundle};
 use super::samples::{commit, payload};
 use crate::attestation::{
     AcceptedSigner, CertificateClaim, CertificateMatcher, NamedTrusts, Signer, SubjectAlternativeName,

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::certificate_fixture::{CertificateFixture, Services, github_signer};
 use super::edits::{with_field, without_field};
 use super::key_fixture::KeyFixture;
-use super::recorded_bundles::verify_bundle;
+use super::outcomes::verify_bundle;
 use super::samples::payload;
 
 /// Fields that no signature covers, and that no decision depends on.

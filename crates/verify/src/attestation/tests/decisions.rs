@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::certificate_fixture::{CertificateFixture, GITHUB, MAIN, SAN, Services, job_claims};
 use super::edits::{ENTRY, with_field};
 use super::key_fixture::{KeyFixture, SignedPayload};
-use super::recorded_bundles::outcome;
+use super::outcomes::outcome;
 use super::samples::{IMAGE_NAME, JudgedImage, commit};
 use super::signing::KeyPair;
 use crate::attestation::{BuildPredicate, NamedTrusts, PublicKey, Statement, StatementClaim};

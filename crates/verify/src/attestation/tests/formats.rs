@@ -11,7 +11,7 @@ use super::edits::{
     ENTRY, PROOF, TIMESTAMPS, edited_bundle, remove_field, set_field, text_at, with_field, without_field,
 };
 use super::key_fixture::{KeyFixture, SignedPayload};
-use super::recorded_bundles::{Mismatches, load_trust, outcome};
+use super::outcomes::{Mismatches, load_trust, outcome};
 use super::samples::{IMAGE_NAME, payload, statement};
 use crate::attestation::{RawBundle, StatementClaim, TransparencyRequirement};
 

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use quorate_bed::{RekorV2, Tsa, trusted_root};
 use serde_json::{Value, json};
 
-use super::recorded_bundles::{Rejection, TestTrust, verify_and_record, verify_bundle};
+use super::outcomes::{Rejection, TestTrust, verify_bundle, verify_bytes};
 use super::signing::{self, KeyPair};
 use crate::attestation::{Attestation, Bundle, PublicKey, envelope};
 
@@ -106,6 +106,6 @@ impl KeyFixture {
     }
 
     pub(super) fn verify_bytes(&self, bytes: &[u8]) -> Result<Attestation, Rejection> {
-        verify_and_record(bytes, &[(&self.garnix.accepted(), &self.trust)])
+        verify_bytes(bytes, &[(&self.garnix.accepted(), &self.trust)])
     }
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::edits::{ENTRY, PROOF, flip_bit, text_at, with_field, without_field};
 use super::key_fixture::{KeyFixture, SignedPayload};
-use super::recorded_bundles::{Mismatches, TestTrust};
+use super::outcomes::{Mismatches, TestTrust};
 use super::samples::payload;
 use crate::attestation::Bundle;
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::certificate_fixture::{CertificateFixture, Services, github_signer, matcher};
 use super::edits::{TIMESTAMPS, with_field};
-use super::recorded_bundles::{TestTrust, load_trust};
+use super::outcomes::{TestTrust, load_trust};
 use super::samples::payload;
 use super::signing::KeyPair;
 use crate::attestation::verify::{check_before_logging, verify_attestation, verify_provenance};

@@ -8,13 +8,14 @@
 mod certificate_fixture;
 mod edits;
 mod key_fixture;
-mod recorded_bundles;
+mod outcomes;
 mod samples;
 mod signing;
 
 // Tests.
 mod certificates;
 mod changed_fields;
+mod crafted_signatures;
 mod decisions;
 mod formats;
 mod gathered;
@@ -28,7 +29,6 @@ mod statements;
 mod timestamps;
 mod trusted_roots;
 mod trusts;
-mod upstream_corrections;
 mod watched_signers;
 mod witnesses;
 mod wycheproof;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::certificate_fixture::{CertificateFixture, Services, github_signer, job_claims, with_key_hint};
 use super::edits::{ENTRY, with_field, with_flipped_bit, without_field};
-use super::recorded_bundles::{Mismatches, load_trust, verify_bundle};
+use super::outcomes::{Mismatches, load_trust, verify_bundle};
 use super::samples::payload;
 use super::signing::{KeyPair, certificate_to_pem};
 use crate::attestation::verify::is_visible_to_monitor;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::edits::{ENTRY, TIMESTAMPS, flip_bit, set_field, text_at, with_field, without_field};
 use super::key_fixture::{KeyFixture, SignedPayload};
-use super::recorded_bundles::{Mismatches, TestTrust, outcome};
+use super::outcomes::{Mismatches, TestTrust, outcome};
 use super::samples::payload;
 use crate::attestation::RawBundle;
 use crate::attestation::verify::verify_signature;

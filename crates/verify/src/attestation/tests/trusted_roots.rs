@@ -9,7 +9,7 @@ use sigstore_trust_root::SIGSTORE_PRODUCTION_TRUSTED_ROOT;
 use sigstore_types::{Checkpoint, TimeRange};
 
 use super::edits::{text_at, with_field, without_field};
-use super::recorded_bundles::{TestTrust, load_trust};
+use super::outcomes::{TestTrust, load_trust};
 use crate::attestation::provider::install_ring_provider;
 use crate::attestation::trusted_root::UsableTrustedRoot;
 use crate::attestation::{LogOperators, NamedTrusts, SigstoreTrust, TransparencyRequirement, WitnessQuorum};
@@ -196,4 +196,12 @@ fn an_authority_is_only_valid_while_its_certificates_are() {
         let [start, end] = expected.map(|time| time.parse().unwrap());
         assert_eq!(usable.root.certificate_authorities[1].valid_for, Some(TimeRange::new(start, Some(end))));
     }
+}
+
+#[test]
+fn the_library_also_checks_the_proofs_of_each_public_log() {
+    let trust = TestTrust::from_root(&public_root()).sigstore;
+
+    assert!(trust.logs.iter().any(|log| log.name() == REKOR_V2));
+    assert!(trust.logs.iter().all(|log| log.verifier_knows_origin));
 }

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::certificate_fixture::{CertificateFixture, Services, github_signer};
 use super::edits::{ENTRY, TIMESTAMPS, text_at, with_field, with_flipped_bit};
 use super::key_fixture::KeyFixture;
-use super::recorded_bundles::{TestTrust, load_trust, outcome, verify_bundle};
+use super::outcomes::{TestTrust, load_trust, outcome, verify_bundle};
 use super::samples::payload;
 use crate::attestation::verify::verify_attestation;
 use crate::attestation::{Bundle, LogOperators, SigstoreTrust, TransparencyRequirement, WitnessQuorum};
@@ -103,7 +103,7 @@ fn the_origin_of_rekor_v1_needs_a_name_and_a_tree_number() {
 #[test]
 fn a_private_log_may_have_a_port_or_a_path_in_its_origin() {
     let mut fixture = KeyFixture::new();
-    for origin in ["rekor.acme.test:3003", "logs.acme.test/rekor"] {
+    for origin in ["rekor.acme.test:3003", "logs.acme.test/rekor", "Rekor.Acme.test", "[fd00::1]"] {
         fixture.log = RekorV2::start_with_origin(origin.to_owned());
         let bundle = fixture.signed_bundle(&payload(b"one"));
         let verify_at = |url: String| {
@@ -113,6 +113,8 @@ fn a_private_log_may_have_a_port_or_a_path_in_its_origin() {
         };
 
         assert_eq!(verify_at(format!("https://{origin}")), Ok(()), "{origin}");
+        assert_eq!(verify_at(origin.to_owned()), Ok(()), "{origin} without a scheme");
+        assert_eq!(verify_at(String::new()), Ok(()), "{origin} without a URL");
         assert_eq!(verify_at(format!("https://{origin}0")), Err(Reason::LogProof), "{origin}");
     }
 }

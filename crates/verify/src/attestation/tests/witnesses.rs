@@ -12,7 +12,7 @@ use sigstore_types::Checkpoint;
 
 use super::certificate_fixture::{CertificateFixture, Services, github_signer};
 use super::edits::{ENTRY, with_field};
-use super::recorded_bundles::{Mismatches, TestTrust, load_trust, verify_bundle};
+use super::outcomes::{Mismatches, TestTrust, load_trust, verify_bundle};
 use super::samples::payload;
 use crate::attestation::witness::WitnessError;
 use crate::attestation::{LogKey, SigstoreTrust, TransparencyRequirement, Witness, WitnessQuorum};

@@ -1,15 +1,7 @@
-//! Verifies the bundles of the tests, and records them for `.ci/newest-sigstore`.
-//!
-//! If `RECORD_BUNDLES_IN` names a folder, each verification writes a file there. `tests/newest-sigstore` reads the files.
+//! Verifies the bundles of the tests in both ways: with the library's check of the proofs of Rekor v2, and without it.
 
-use std::path::Path;
-use std::{env, fs, thread};
-
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::attestation::provider::install_ring_provider;
 use crate::attestation::verify::verify_attestation;
@@ -20,12 +12,11 @@ use crate::attestation::{
 /// The reason code and the detail.
 pub(super) type Rejection = (Reason, String);
 
-/// A trust, with the settings that another verifier needs to build the same trust.
+/// A trust, and its twin in which only `quorate` checks the proofs of Rekor v2.
 #[derive(Debug)]
 pub(super) struct TestTrust {
     pub(super) sigstore: SigstoreTrust,
-    root: String,
-    requires_log: bool,
+    twin: SigstoreTrust,
 }
 
 impl TestTrust {
@@ -44,10 +35,12 @@ impl TestTrust {
         operators: &LogOperators,
     ) -> Result<Self, String> {
         install_ring_provider().unwrap();
-        let requires_log = matches!(transparency, TransparencyRequirement::Rekor { .. });
-        let sigstore = SigstoreTrust::with_operators(root.as_bytes(), transparency, operators)
-            .map_err(|error| error.to_string())?;
-        Ok(Self { sigstore, root: root.to_owned(), requires_log })
+        let load = |transparency| {
+            SigstoreTrust::with_operators(root.as_bytes(), transparency, operators)
+                .map_err(|error| error.to_string())
+        };
+        let twin = load(transparency.clone())?.without_proof_checks_of_library();
+        Ok(Self { sigstore: load(transparency)?, twin })
     }
 }
 
@@ -59,43 +52,22 @@ pub(super) fn verify_bundle(
     bundle: &Value,
     signers: &[(&AcceptedSigner, &TestTrust)],
 ) -> Result<Attestation, Rejection> {
-    verify_and_record(bundle.to_string().as_bytes(), signers)
+    verify_bytes(bundle.to_string().as_bytes(), signers)
 }
 
-pub(super) fn verify_and_record(
+pub(super) fn verify_bytes(
     bundle: &[u8],
     signers: &[(&AcceptedSigner, &TestTrust)],
 ) -> Result<Attestation, Rejection> {
-    if let Some(folder) = env::var_os("RECORD_BUNDLES_IN") {
-        // The other verifier takes one signer at a time.
-        for (signer, trust) in signers {
-            record(Path::new(&folder), bundle, signer, trust);
-        }
-    }
-    verify(bundle, signers)
-}
+    let bundle = Bundle::parse(bundle)?;
+    let verify = |select: fn(&TestTrust) -> &SigstoreTrust| {
+        verify_attestation(&bundle, signers.iter().map(|(signer, trust)| (*signer, select(trust))))
+            .map_err(|rejection| (rejection.reason, rejection.detail))
+    };
 
-fn verify(bundle: &[u8], signers: &[(&AcceptedSigner, &TestTrust)]) -> Result<Attestation, Rejection> {
-    let signers = signers.iter().map(|(signer, trust)| (*signer, &trust.sigstore));
-    verify_attestation(&Bundle::parse(bundle)?, signers)
-        .map_err(|rejection| (rejection.reason, rejection.detail))
-}
-
-fn record(folder: &Path, bundle: &[u8], signer: &AcceptedSigner, trust: &TestTrust) {
-    let key = if let AcceptedSigner::Key(key) = signer { Some(key.to_pem()) } else { None };
-    let record = json!({
-        "test": thread::current().name().and_then(|path| path.rsplit("::").next()),
-        "bundle": STANDARD.encode(bundle),
-        "key": key,
-        "trusted_root": trust.root,
-        "requires_log": trust.requires_log,
-        "requires_sct": trust.sigstore.requires_sct(),
-        "is_accepted": verify(bundle, &[(signer, trust)]).is_ok(),
-    })
-    .to_string();
-
-    let name = format!("{}.json", Digest::of(record.as_bytes()).to_hex());
-    fs::write(folder.join(name), record).unwrap();
+    let result = verify(|trust| &trust.sigstore);
+    assert_eq!(result, verify(|trust| &trust.twin), "the result depends on the library's check of the proof");
+    result
 }
 
 /// Whether a bundle was accepted, or else the reason code.

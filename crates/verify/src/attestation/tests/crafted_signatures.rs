@@ -1,6 +1,4 @@
-//! Bundles that the pinned `sigstore-*` crates may accept, and that their later versions refuse.
-//!
-//! `tests/threats.md` lists the corrections.
+//! Checkpoints, entries and signatures that no honest log or builder makes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::edits::{ENTRY, PROOF, edited_bundle, flip_bit, set_field, text_at, with_field};
 use super::key_fixture::{KeyFixture, SignedPayload};
-use super::recorded_bundles::{Rejection, TestTrust, outcome, verify_and_record};
+use super::outcomes::{Rejection, TestTrust, outcome, verify_bytes};
 use super::samples::payload;
 use super::signing::fetch_timestamp;
 use crate::attestation::{AcceptedSigner, Attestation, Bundle, PublicKey, TransparencyRequirement, envelope};
@@ -162,7 +160,7 @@ fn a_vote_whose_ed25519_signature_has_a_point_of_small_order_is_refused() {
         let stamp = fetch_timestamp(&fixture.tsa, &signature);
         let sealed = envelope::build_envelope(payload(b"one"), signature);
         let json = Bundle::from_key_signature(sealed, &key, Vec::new(), vec![stamp]).to_json().unwrap();
-        outcome(verify_and_record(json.as_bytes(), &[(&signer, trust)]))
+        outcome(verify_bytes(json.as_bytes(), &[(&signer, trust)]))
     };
 
     for transparency in [TransparencyRequirement::Timestamp, TransparencyRequirement::None] {
@@ -191,8 +189,6 @@ fn an_entry_of_rekor_v2_must_describe_its_signer_in_one_way() {
         let changed = edited_bundle(&body, |body| {
             body.pointer_mut(&format!("/spec/hashedRekordV002/{object}")).unwrap()[field] = value;
         });
-        let (reason, detail) = verify(changed.to_string().as_bytes()).unwrap_err();
-        assert_eq!(reason, Reason::LogEntry, "{field}");
-        assert_eq!(detail.contains("both a key and a certificate"), field == "x509Certificate", "{detail}");
+        assert_eq!(outcome(verify(changed.to_string().as_bytes())), Err(Reason::LogEntry), "{field}");
     }
 }
