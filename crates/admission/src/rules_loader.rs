@@ -2,6 +2,9 @@
 //!
 //! An outage of Sigstore stops neither a start nor a reload. A start uses the TUF cache until it expires, and a
 //! changed file uses the roots that are loaded. A root that does not load only concerns its project (invariant 53).
+//!
+//! A project's TUF repository that hangs delays the start of a replica by up to 12 seconds, and the reload that adds it
+//! by one second.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

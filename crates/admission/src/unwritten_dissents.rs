@@ -1,4 +1,6 @@
 //! The files of disputed images that the disk has refused. Unlike the memory of a policy, they outlive a reload.
+//!
+//! Such a dissent stays in memory, and the earlier file of its image is deleted (invariant 20).
 
 use std::collections::HashMap;
 

@@ -1,5 +1,8 @@
 //! `cluster.toml`: the modes and exemptions of one cluster. They affect neither release jobs nor the digest
 //! of the policy.
+//!
+//! Only `find_image_coverage` decides whether an image is checked, and whether a failed check refuses or only warns.
+//! The webhook, its alert for running images and the check before an upgrade all call it (invariant 21).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

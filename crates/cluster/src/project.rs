@@ -1,4 +1,7 @@
 //! The `[[project]]` tables of a cluster file, which assign repositories to policies.
+//!
+//! A wider rule of a policy only counts within the assignment. A rule outside it is ignored with a warning
+//! (invariant 53).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

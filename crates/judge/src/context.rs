@@ -1,4 +1,11 @@
 //! The settings by which a run judges images, and the steps from a registry to a verdict.
+//!
+//! If a verdict can do without a repository in `names`, that repository counts as down after five seconds
+//! (invariant 30). For commands and the webhook's refresh, the limit applies to each request with its retries. A Pod
+//! cannot wait, so for admission and nodes it applies to all requests together.
+//!
+//! If `--timeout` ends first, an approval becomes exit code 3, and a refusal remains. If the time of a refresh ends
+//! first, the repository counts as down, so that the kept votes are renewed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

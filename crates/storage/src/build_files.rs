@@ -1,6 +1,9 @@
 //! The files to which a build result may lead (invariant 10).
 //!
 //! The code that was built chooses the paths and links in its result, and the job that reads them has secrets.
+//!
+//! The paths of an image JSON must stay in `nix/store` below `--store-root`. A result in a Nix store must stay in that
+//! store.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,7 @@
 //! Checks that no login of a build can push. Each [`BuildMachine`] passes this check when it is created.
+//!
+//! A login without a host is never tested if the checked repositories have several registries, including those of
+//! copies. If the build would get that login, `rebuild` exits with 2 (invariant 26).
 
 use std::collections::BTreeSet;
 

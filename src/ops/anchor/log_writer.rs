@@ -5,6 +5,10 @@
 //!
 //! If several runs write at once, the first witness that answers decides which run continues.
 //! The others read the log again.
+//!
+//! The log is not stored after a failed read (invariant 40). If its tag is absent, a writer continues from the copy
+//! under `.q-next`, provided that the log's key has signed it. Checks never read that copy. If both are gone, the
+//! witnesses refuse a second history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

@@ -1,5 +1,8 @@
 //! The commit that the labels of an image state. It shows a result that is left from an earlier build, or a merge job
 //! whose checkout is at another commit.
+//!
+//! A revision label without a source label only shows a wrong input if the checkout has its commit. It must name
+//! another commit than the statement, or end in `-dirty` (invariant 38).
 
 use std::collections::BTreeMap;
 

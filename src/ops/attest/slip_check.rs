@@ -4,6 +4,8 @@
 //! The author of a candidate must not be able to pass off a real difference as a slip. So a platform is only read from a
 //! configuration that has the digest in question, and is compared as `verify` does. Only the builder's own labels count,
 //! and only if the pushed image lacks them.
+//!
+//! If the pushed image cannot be read, no label stops a dissent (invariant 38).
 
 use futures_util::future::join;
 use quorate_clients::registry::{Access, Registry};

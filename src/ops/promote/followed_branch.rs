@@ -1,4 +1,7 @@
 //! Notices that the branch of a fetched policy has changed it during a promotion (invariant 9).
+//!
+//! A promotion asks for the branch between each pause and its next signature or write of a tag. During a wait, it asks
+//! about once a minute.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

@@ -1,6 +1,7 @@
 //! `promote`: moves tags to a release that a quorum agrees on.
 //!
-//! `PromotionRun::attempt_promotion` lists the steps. Repeating them is always safe, so `--wait` repeats all of them.
+//! `PromotionRun::attempt_promotion` lists the steps: judge, read the current tags, sign the optional record, write the
+//! tags, read them back, and report. Repeating them is always safe, so `--wait` repeats all of them.
 //!
 //! | file | job |
 //! |---|---|

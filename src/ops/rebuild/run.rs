@@ -1,4 +1,10 @@
 //! Builds one job, and builds it again if the result differs.
+//!
+//! Neither a clean-up nor missing space may cause a dissent (invariant 46):
+//!
+//! - If the folder of a differing build is gone or incomplete, the image is built again first. Images that `rebuild`
+//!   has freed itself cause no build.
+//! - If `--build-only` cannot repeat a differing build from an unknown run, it deletes that result.
 
 use quorate_rebuild::failure_hint::{has_failed_download, lacks_emulator};
 use quorate_rebuild::job::{RebuildJob, ResultRefScope};

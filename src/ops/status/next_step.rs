@@ -1,4 +1,8 @@
 //! The command that a release engineer runs next, and the choices that only a person can make.
+//!
+//! If two commits state one unreleased version, its git tag has moved. The next step then only names an approved
+//! commit, and only if the other commit is older and lacks a quorum. Otherwise, each commit gets its command as a
+//! remedy, with the condition that the git tag points to it. A withdrawn commit does not count (invariant 42).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,10 @@
 //! A build on a real Gitea tries to reach the key of the job that signs (invariant 10).
+//!
+//! On Gitea and Forgejo, a failed download can print a runner command of the build. So the download is the first step
+//! of a job that signs, and no step follows its failure. The action `image` never downloads the build itself.
+//!
+//! A platform's job recognises the archive of its build by the hash that the forge passes on. While the job unpacks the
+//! archive, neither tar nor unzip may print a byte of it.
 
 use std::fs;
 use std::path::Path;

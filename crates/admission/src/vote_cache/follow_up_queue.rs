@@ -2,6 +2,15 @@
 //!
 //! The reads are sorted into rounds, and a namespace has at most one read in a round. A read keeps its place while its
 //! repository is being read, so that no namespace can keep a repository to itself.
+//!
+//! Each project has four turns in a registry, and a repository gets at most one of them. A read is never dropped. It
+//! starts at once if its repository can get a turn, even while three other repositories hang.
+//!
+//! Otherwise, it waits for these reads, each of which can take a minute (invariant 20):
+//!
+//! - the running reads
+//! - the earlier reads of its own namespace
+//! - from each other namespace, up to two reads more than its own namespace has before it
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 

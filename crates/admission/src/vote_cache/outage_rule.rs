@@ -2,6 +2,17 @@
 //!
 //! The author of a Pod chooses the time limit of a request, and can fill a queue. Neither must bring back an old approval,
 //! so only the behaviour of the registry makes an outage.
+//!
+//! A registry counts as down after three seconds, or after seven if it has a mirror. For Gatekeeper, the time is 1.25
+//! seconds. A request with a shorter limit is told to try again. A node uses its own time limit, which only its
+//! administrator sets.
+//!
+//! A request can also be held up by other images. If it has waited that long while reads of kept names in its registry
+//! failed or hung, it gets kept votes, although its own repository has not failed.
+//!
+//! A working mirror must not make an outage worse. So such a read also counts as failed if only the mirror, its origin
+//! or a repository in `names` has returned 429 or a server error. A registry that is skipped because it returns no
+//! status does not count.
 
 use std::time::Duration;
 

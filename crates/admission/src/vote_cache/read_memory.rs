@@ -2,6 +2,11 @@
 //!
 //! A read begins with a small share, for which it never waits. If an image needs more, it is read again with the whole limit
 //! of `verify`. Only a few of these large reads run at a time.
+//!
+//! All projects take turns for large reads: one for each registry, and eight in all. So a stalled read delays the other
+//! large images in its registry, and stalled reads in eight registries delay all large images (invariant 53).
+//!
+//! Each project has its own turns for the other reads, so their share shrinks with the number of projects.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

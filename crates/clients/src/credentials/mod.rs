@@ -2,6 +2,10 @@
 //!
 //! Files of docker and podman are read when a registry first requires a login. A run that only uses public
 //! registries starts no credential helper.
+//!
+//! A login without a host is only sent if the run uses one registry (invariant 26). For `monitor`, `audit`, nodes,
+//! `anchor status` and `anchor renew`, all registries of the policy count, and so do a cluster's mirrors. The webhook
+//! and its check refuse such a login if their settings have several registries. With projects, each command refuses it.
 
 mod cache;
 mod config_location;

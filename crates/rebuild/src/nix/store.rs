@@ -1,4 +1,8 @@
 //! Runs Nix on one store, without secrets, and with only the allowed caches.
+//!
+//! Each program that reads the store runs in a sandbox (invariant 10). Only the deletion of paths from the machine's
+//! store does not, because it must see whether a process uses them. In a run that signs, a flake only reaches the
+//! machine's store through a daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

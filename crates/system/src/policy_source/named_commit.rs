@@ -2,6 +2,9 @@
 //!
 //! Git prefers a git tag to a branch or a short hash with the same name. The author of a release can create git tags, so
 //! git never gets the name to interpret (invariant 9).
+//!
+//! A git tag needs `refs/tags/`, and a name with two meanings is refused. A name that begins with a remote never means
+//! a local branch.
 
 use quorate_types::error::Error;
 use quorate_types::printed_command::quote_for_shell;

@@ -2,6 +2,9 @@
 //!
 //! An entry has one git ref and one quorum, and only counts for the tags that accept both. So a release can need several
 //! entries: one with `refs/tags/v1.4.2` for `latest`, and one with `refs/heads/main` for `edge`.
+//!
+//! A git ref gets no entry if its version lacks a quorum, or if the entry would outdate a tag that cannot follow. For
+//! example, a pre-release on `main` gets no entry for `main` while `latest` follows builds without a version.
 
 use quorate_types::oci::Tag;
 

@@ -2,6 +2,12 @@
 //!
 //! Like containerd, a client asks the origin if the mirror fails or lacks an object. A cache also returns 404 while it cannot
 //! reach its origin, so an object is only absent if both answer so.
+//!
+//! Once a mirror has used five seconds for an image, admission and nodes ask the origin too, and the read of the mirror
+//! continues. If the mirror has an outage, and the origin does not supply the image either, the mirror gets a second
+//! attempt.
+//!
+//! If neither supplies the image, and one is down or refuses the login, that is an outage (invariant 20).
 
 use std::borrow::Cow;
 use std::sync::Arc;

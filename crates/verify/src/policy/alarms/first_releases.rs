@@ -1,4 +1,11 @@
 //! The first releases of a repository with a quorum, and with any vote. Lower versions are older than these.
+//!
+//! A release counts for the limit of invariant 50 if it has a release tag and the valid votes of a quorum, even if a
+//! check refuses it. The first release is the one with the lowest sequence. Dates and other versions each have their
+//! own limit.
+//!
+//! A hash, as in `sha-5f1c2d1`, is no version. The run number of a branch, as in `main-7`, is only a limit for other
+//! run numbers, and only until a version is released.
 
 use super::checked_tag::CheckedTag;
 use super::voted_releases::{Agreement, VotedRelease};

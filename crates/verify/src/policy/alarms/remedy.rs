@@ -1,4 +1,8 @@
 //! Chooses the steps that can resolve an alarm. No step may harm an approved release (invariant 36).
+//!
+//! After a revocation, the text of `status` leaves out the steps that would give up a good release. The JSON report
+//! keeps them. To find such a release, its tag is judged without the revocation. Dissents of the revoked key and
+//! release logs count for that comparison. The tag of a withdrawn version only has to be excused (invariant 50).
 
 use quorate_types::reason::Reason;
 

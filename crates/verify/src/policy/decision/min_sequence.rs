@@ -2,6 +2,9 @@
 //!
 //! Checks and promotions reject its votes. But an image without counted votes would block its tag like an unknown image. So
 //! the verdict on a position counts these votes, and then takes their release for withdrawn.
+//!
+//! For moves, an image is withdrawn if it has releases with a quorum, and all of them are below the limit, including
+//! disputed ones. If it also has a later release, the earlier ones give it no position.
 
 use std::borrow::Cow;
 

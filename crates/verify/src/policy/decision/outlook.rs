@@ -1,4 +1,10 @@
 //! Which further votes would approve a release. Errors, reports, `--wait` and `status` all read this answer.
+//!
+//! The git ref, the commit and the target of the needed votes come from a counted vote or from the request
+//! (invariant 36). Before any vote, the target can be the only one of the rule. If valid votes for the image and commit
+//! state several targets, none of them is reported, unless the request names the target.
+//!
+//! `--wait` goes on, and `pending` is true, while the rule of any stated target only lacks votes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

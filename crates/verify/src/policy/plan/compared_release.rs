@@ -1,4 +1,7 @@
 //! The order of approved releases in a release log.
+//!
+//! An image that only invariant 51 refuses keeps its position, for moves too. That position has no version. So an
+//! older build without a version does not take `latest` from it, but a release with a version does.
 
 use quorate_types::oci::Tag;
 

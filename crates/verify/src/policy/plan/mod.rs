@@ -1,4 +1,10 @@
 //! The plan of a promotion: what happens to each tag, given the images that the tags name now.
+//!
+//! If each tag stays on a release with a version, and the votes' git tag is a version followed by other text, such as
+//! `v1.4.0.post1`, `promote` exits with 1 (invariant 19).
+//!
+//! A promotion that would undo a rollback without a mark is refused with `tag-behind`. With `--wait`, it first tries
+//! again (invariant 17).
 
 pub mod adoption;
 pub mod candidate_search;

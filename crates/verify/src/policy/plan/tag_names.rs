@@ -3,6 +3,9 @@
 //! Under a rule with `*`, and under the default rule, the votes do not fix the name of a tag. If such a name reads as a
 //! version, it must spell the git tag, the version or the commit of its release. Otherwise CI could get 1.0.0 published as
 //! `v9.9.9`.
+//!
+//! If a name has hashes with a letter, one of them must be the voted commit, unless a template or the version's git tag
+//! contains them (invariant 49).
 
 use quorate_types::oci::Tag;
 

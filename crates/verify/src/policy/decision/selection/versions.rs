@@ -1,6 +1,13 @@
 //! Which versions of the selected commit a promotion waits for, and gives their tags.
 //!
 //! Votes outlast their git tag. If `v1.43.0` was a mistake, and `v1.4.3` has replaced it, the commit keeps both versions.
+//!
+//! If only the tag `1.4.3` points to the index, the commit counts as 1.4.3 (invariant 47). That needs a quorum for
+//! 1.4.3, or one builder could make a release look older. With fewer operators, their votes only replace their own
+//! votes for 1.43.0.
+//!
+//! A tag that accepts none of the tagged versions uses the other versions too. If an image is approved as 1.5.0-rc.1
+//! and as 1.5.0, and only the tag `1.5.0-rc.1` exists, it counts as 1.5.0 under `latest`.
 
 use super::ReleaseSelector;
 use crate::policy::decision::release::Release;
