@@ -106,7 +106,7 @@ fn filter_tags_of_a_release() {
     env.write("tags", tags.join("\n"));
 
     for field in ["pattern: '", "allowTags: 'regexp:"] {
-        let settings = read_printed_block("guides/gitops.md", field);
+        let settings = read_printed_block("../examples/updaters/README.md", field);
         let pattern = settings.split_once(field).unwrap().1.split('\'').next().unwrap();
         assert_eq!(
             run_script(&env, &format!("grep --perl-regexp '{pattern}' tags")).exits(0).stdout,

@@ -1,4 +1,4 @@
-//! Runs the commands and policies of `docs/guides/other-tools.md` with cosign and Kyverno. Also copies attachments of cosign
+//! Runs the commands and policies of `examples/records/README.md` with cosign and Kyverno. Also copies attachments of cosign
 //! and oras.
 
 use std::fs;
@@ -47,7 +47,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 /// The first block of the page that has this language and this text.
 fn find_block(language: &str, text: &str) -> String {
     let page =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/guides/other-tools.md")).unwrap();
+        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/records/README.md")).unwrap();
     let block =
         page.split("```").filter_map(|block| block.strip_prefix(language)).find(|block| block.contains(text));
     block.unwrap_or_else(|| panic!("the page has no block with `{text}`")).to_owned()
