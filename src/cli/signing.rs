@@ -112,7 +112,7 @@ impl SigningArgs {
     ) -> Result<SigningMethod, Error> {
         let Some(key) = key else { return self.to_keyless_signer(services) };
 
-        // Rekor v2 accepts only Ed25519ph, which no verifier of these bundles supports.
+        // Rekor v2 accepts only Ed25519ph, which `quorate` does not accept.
         if let SigningMethod::Key(pair) = &key
             && pair.public().algorithm() == KeyAlgorithm::Ed25519
             && let Some(log) = services.logs.iter().find(|log| log.version == RekorVersion::V2)

@@ -39,6 +39,7 @@ pub struct FulcioState {
     issuers: Vec<Arc<issuer::IssuerState>>,
     misissue: Mutex<Option<CertificateFault>>,
     lifetime: Mutex<Duration>,
+    fixed_key: Mutex<Option<Vec<u8>>>,
 }
 
 /// A fault in the certificates that a [`Fulcio`] issues.
@@ -74,12 +75,18 @@ impl Fulcio {
             issuers: issuers.iter().map(|issuer| issuer.state.clone()).collect(),
             misissue: Mutex::default(),
             lifetime: Mutex::new(LIFETIME),
+            fixed_key: Mutex::default(),
         })
     }
 
     /// Sets the fault of further certificates.
     pub fn set_certificate_fault(&self, fault: Option<CertificateFault>) {
         *self.state.misissue.lock().expect("no certificate panics") = fault;
+    }
+
+    /// Issues further certificates for this key, in DER, which can have a type that requests cannot have.
+    pub fn certify_only(&self, key: Vec<u8>) {
+        *self.state.fixed_key.lock().expect("no certificate panics") = Some(key);
     }
 
     /// Sets the lifetime of further certificates.
@@ -228,9 +235,11 @@ impl FulcioState {
             Some(CertificateFault::OtherIssuer) => identity = identity.issued_by("https://issuer.evil.test"),
             _ => {}
         }
-        let key = key.to_public_key_der().expect("a P-256 key has a DER form");
+        let fixed_key = self.fixed_key.lock().expect("no certificate panics").clone();
+        let key = fixed_key
+            .unwrap_or_else(|| key.to_public_key_der().expect("a P-256 key has a DER form").into_vec());
         let lifetime = *self.lifetime.lock().expect("no certificate panics");
-        let leaf = self.authority.issue(key.as_bytes(), &identity, lifetime, misissue);
+        let leaf = self.authority.issue(&key, &identity, lifetime, misissue);
         let leaf = leaf.to_der().expect("a certificate has a DER form");
         let chain = self.authority.chain();
         Ok([leaf].iter().chain(&chain).map(|der| to_pem("CERTIFICATE", der)).collect())

@@ -2,7 +2,9 @@
 //!
 //! `sigstore-verify` only accepts the host of a log's URL as the origin of its checkpoints. A private log may have signed
 //! an origin with a port or a path, and a stored vote cannot be corrected. So `quorate` checks the proof of each entry,
-//! and the library repeats that check for each log whose origin it can derive.
+//! and the library repeats that check for each log whose URL is only a host, as each public log has.
+//!
+//! The library also compares the validity of the log's key with the clock. Here, only the verified times of the vote count.
 
 use sigstore_types::{Checkpoint, InclusionProof, TransparencyLogEntry};
 

@@ -12,6 +12,7 @@ use quorate_types::text::{to_printable_line, truncate_explanation};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use sigstore_crypto::KeyAlgorithm;
 use sigstore_trust_root::{
     CertificateAuthority, CertificateTransparencyLog, TimestampAuthority, TransparencyLog, TrustedRoot,
 };
@@ -115,6 +116,7 @@ impl UsableTrustedRoot {
 
 fn parse_log(empty_root: &TrustedRoot, entry: &Value) -> Result<TransparencyLog, String> {
     let log: TransparencyLog = deserialize_entry(entry)?;
+    refuse_p521(&log.public_key.raw_bytes)?;
     check_usable(empty_root, |root| root.tlogs = vec![log.clone()])?;
     Ok(log)
 }
@@ -142,6 +144,7 @@ fn add_ct_log(
     entry: &Value,
 ) -> Result<(), String> {
     let log: CertificateTransparencyLog = deserialize_entry(entry)?;
+    refuse_p521(&log.public_key.raw_bytes)?;
     check_usable(empty_root, |root| root.ctlogs = vec![log.clone()])?;
 
     match ctlogs.iter_mut().find(|known| known.log_id == log.log_id) {
@@ -160,6 +163,14 @@ fn check_usable(empty_root: &TrustedRoot, fill: impl FnOnce(&mut TrustedRoot)) -
     let mut single_entry_root = empty_root.clone();
     fill(&mut single_entry_root);
     Verifier::new(&single_entry_root).map(drop).map_err(|error| error.to_string())
+}
+
+/// The verifier accepts such a key, but `ring` cannot verify its signatures.
+fn refuse_p521(key: &DerPublicKey) -> Result<(), String> {
+    match KeyAlgorithm::from_spki(key) {
+        Ok(KeyAlgorithm::EcdsaP521) => Err("the curve P-521 is not supported".to_owned()),
+        _ => Ok(()),
+    }
 }
 
 fn deserialize_entry<T: DeserializeOwned>(entry: &Value) -> Result<T, String> {

@@ -693,7 +693,7 @@ fn verify_entry_in_log(
         Signer::Certificate(_) => result.certificate().map(|certificate| certificate.key_algorithm),
     };
     if is_v2 && algorithm != Some(KeyAlgorithm::EcdsaP256) {
-        let detail = "the entry claims a P-256 key, but the signer's key has another type";
+        let detail = "an entry of Rekor v2 only counts for a P-256 key";
         return Err((Reason::LogEntry, detail.to_owned()));
     }
 
@@ -844,6 +844,10 @@ pub(super) fn is_visible_to_monitor(entry: &[u8], raw_bundle: &RawBundle, signer
 /// The reason code for an error of the verifier.
 fn reason_for_verifier_error(error: &Error) -> Reason {
     match error {
+        // Only a certificate can have a key that `ring` lacks. Its signature was not even checked.
+        Error::SignatureInvalid { source: sigstore_crypto::Error::UnsupportedAlgorithm(_), .. } => {
+            Reason::CertificateMalformed
+        }
         Error::SignatureInvalid { .. } => Reason::SignatureInvalid,
         Error::Certificate(error) => match error {
             CertificateError::NoValidAuthority { .. }

@@ -1,17 +1,22 @@
 //! Checkpoints, entries and signatures that no honest log or builder makes.
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_bed::{leaf_hash, trusted_root};
 use quorate_types::reason::Reason;
 use ring::digest::{SHA512, digest};
+use ring::rand::SystemRandom;
+use ring::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 use serde_json::{Value, json};
 
+use super::certificate_fixture::{CertificateFixture, github_signer, job_claims};
 use super::edits::{ENTRY, PROOF, edited_bundle, flip_bit, set_field, text_at, with_field};
 use super::key_fixture::{KeyFixture, SignedPayload};
-use super::outcomes::{Rejection, TestTrust, outcome, verify_bytes};
+use super::outcomes::{Rejection, TestTrust, load_trust, outcome, verify_bytes};
 use super::samples::payload;
-use super::signing::fetch_timestamp;
+use super::signing::{fetch_timestamp, log_with_verifier};
 use crate::attestation::{AcceptedSigner, Attestation, Bundle, PublicKey, TransparencyRequirement, envelope};
 
 #[test]
@@ -191,4 +196,36 @@ fn an_entry_of_rekor_v2_must_describe_its_signer_in_one_way() {
         });
         assert_eq!(outcome(verify(changed.to_string().as_bytes())), Err(Reason::LogEntry), "{field}");
     }
+}
+
+/// `sigstore-verify` accepts this bundle.
+#[test]
+fn rekor_v2_only_counts_for_a_p256_key() {
+    let vectors: BTreeMap<String, String> =
+        toml::from_str(include_str!("../../../../../tests/vectors/signatures.toml")).unwrap();
+    let decode = |name: &str| STANDARD.decode(&vectors[name]).unwrap();
+    let fixture = CertificateFixture::new();
+    fixture.fulcio.certify_only(decode("rsa-signer-spki"));
+    fixture.new.skip_validation();
+    let (_, certificate) = fixture.certified_key(&fixture.fulcio, &job_claims());
+
+    let message = envelope::pre_auth_encoding(&payload(b"one"));
+    let mut signature = vec![0; 256];
+    let key = RsaKeyPair::from_pkcs8(&decode("rsa-signer")).unwrap();
+    key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), &message, &mut signature).unwrap();
+    let verifier = json!({
+        "keyDetails": "PKIX_RSA_PKCS1V15_2048_SHA256",
+        "x509Certificate": { "rawBytes": STANDARD.encode(&certificate) },
+    });
+    let entry =
+        serde_json::from_value(log_with_verifier(&fixture.new, &verifier, &message, &signature)).unwrap();
+    let stamp = fetch_timestamp(&fixture.tsa, &signature);
+    let sealed = envelope::build_envelope(payload(b"one"), signature);
+    let bundle = Bundle::from_certificate_signature(sealed, certificate, vec![entry], vec![stamp]);
+    let verify = |trust| verify_bytes(bundle.to_json().unwrap().as_bytes(), &[(&github_signer(), &trust)]);
+
+    let root = fixture.trusted_root(&[&fixture.fulcio]);
+    assert_eq!(outcome(verify(load_trust(&root, TransparencyRequirement::Timestamp))), Ok(()));
+    let refusal = (Reason::LogEntry, "an entry of Rekor v2 only counts for a P-256 key".to_owned());
+    assert_eq!(verify(fixture.trust()).unwrap_err(), refusal);
 }

@@ -98,6 +98,11 @@ pub(super) fn log_in_rekor_v2(
         certificate.map_or(("publicKey", key.to_der()), |der| ("x509Certificate", der.to_vec()));
     let verifier =
         json!({"keyDetails": "PKIX_ECDSA_P256_SHA_256", field: {"rawBytes": STANDARD.encode(der)}});
+    log_with_verifier(log, &verifier, message, signature)
+}
+
+/// Logs a signature in a Rekor v2, with this description of its signer. Returns the entry.
+pub(super) fn log_with_verifier(log: &RekorV2, verifier: &Value, message: &[u8], signature: &[u8]) -> Value {
     let request = json!({"hashedRekordRequestV002": {
         "digest": STANDARD.encode(Digest::of(message).as_bytes()),
         "signature": {"content": STANDARD.encode(signature), "verifier": verifier},

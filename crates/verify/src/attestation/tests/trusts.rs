@@ -293,7 +293,7 @@ fn a_private_authority_needs_no_ct_log_if_no_log_is_required() {
     assert_eq!(verify(&forged, &without_ct_log), Err(Reason::CertificateUntrusted));
 }
 
-/// An ECDSA key on P-521 (RFC 5480), which the verifier does not support.
+/// An ECDSA key on P-521 (RFC 5480), which `ring` does not support.
 fn p521_key() -> Vec<u8> {
     [
         &[0x30, 0x81, 0x9b, 0x30, 0x10, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1, 0x06, 0x05][..],
@@ -371,6 +371,9 @@ fn a_trusted_root_with_unusual_entries_is_usable() {
     let (in_v1, in_v2) = (sign(&fixture, Services::Old), sign(&fixture, Services::New));
 
     let mut roots = list_roots_with_unreadable_entries(&root);
+    for root in &roots {
+        assert_eq!(TestTrust::from_root(root).sigstore.ignored_entries().len(), 1, "{root}");
+    }
     roots.extend(list_roots_without_optional_fields(&root));
     // With the second copy, a log is neither the first nor the last that has its key.
     let mut with_later_copy = with_shared_keys(&root);
