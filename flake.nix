@@ -21,7 +21,13 @@
       ];
       eachSystem =
         outputs: nixpkgs.lib.genAttrs systems (system: outputs nixpkgs.legacyPackages.${system});
-      package = pkgs: pkgs.callPackage ./nix/package.nix { sourceCommit = self.rev or ""; };
+      rust = import ./nix/rust.nix;
+      package =
+        pkgs:
+        pkgs.callPackage ./nix/package.nix {
+          inherit (rust pkgs) rustPlatform;
+          sourceCommit = self.rev or "";
+        };
     in
     {
       flakeModules.default = import ./nix/flake-module.nix {
@@ -49,8 +55,8 @@
         default = pkgs.mkShell {
           inputsFrom = [ (package pkgs) ];
           packages = [
-            pkgs.clippy
-            pkgs.rustfmt
+            (rust pkgs).clippy
+            (rust pkgs).rustfmt
             pkgs.just
             pkgs.skopeo
           ];
@@ -75,8 +81,8 @@
           package = package pkgs;
           tests = cargo [ pkgs.git ] "test";
           # Only errors fail: the Rust of nixpkgs changes, and each version adds warnings.
-          clippy = cargo [ pkgs.clippy ] "clippy --workspace --all-targets";
-          format = cargo [ pkgs.rustfmt ] "fmt --check";
+          clippy = cargo [ (rust pkgs).clippy ] "clippy --workspace --all-targets";
+          format = cargo [ (rust pkgs).rustfmt ] "fmt --check";
           lib =
             if failed == [ ] then
               pkgs.writeText "lib-tests" "all tests passed"

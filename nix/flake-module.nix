@@ -102,8 +102,10 @@ let
   # The flakes of quorate and nix2container have packages for the usual systems only.
   programFor =
     pkgs: system:
-    quorate.packages.${system}.default
-      or (pkgs.callPackage ./package.nix { sourceCommit = quorate.rev or ""; });
+    quorate.packages.${system}.default or (pkgs.callPackage ./package.nix {
+      inherit (import ./rust.nix pkgs) rustPlatform;
+      sourceCommit = quorate.rev or "";
+    });
   nix2containerFor =
     pkgs: system:
     (cfg.nix2containerInput.packages.${system} or (import cfg.nix2containerInput { inherit pkgs; }))

@@ -1,6 +1,7 @@
 {
   lib,
   stdenv,
+  # From rust.nix, because the default of nixpkgs can be too old.
   rustPlatform,
   installShellFiles,
   # For `quorate --version`: the source has no `.git`.

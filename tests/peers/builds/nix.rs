@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use libtest_mimic::Trial;
@@ -39,12 +39,13 @@ const APP: &str = r#"
 type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, Test); 14] = [
+    let tests: [(&str, Test); 15] = [
         ("the_tests_of_the_nix_library_pass", run_nix_tests),
         ("the_library_and_the_program_have_the_same_systems", check_systems),
         ("refusals_state_their_reason", check_refusals),
         ("a_plan_is_assembled", check_plan),
         ("the_outputs_of_the_flake", check_outputs),
+        ("the_flake_takes_the_required_rust", check_rust),
         ("the_lock_file_pins_all_inputs", check_lock_file),
         ("options_have_the_defaults_of_the_documentation", check_defaults),
         ("images_for_every_system", check_images),
@@ -234,28 +235,89 @@ fn check_lock_file(program: &Path) {
     run_successfully(command.arg(format!("path:{}", flake.display())));
 }
 
-/// Checks the outputs of the flake, with stand-ins for its inputs.
-fn check_outputs(program: &Path) {
-    let folder = tempfile::tempdir().unwrap();
-    // A copy keeps the folder `target` out of the Nix store.
-    let flake = folder.path().join("flake");
-    fs::create_dir(&flake).unwrap();
-    let files = ["flake.nix", "nix", "Cargo.toml", "Cargo.lock"].map(|name| format!("{ROOT}/{name}"));
-    run_successfully(clean_command("cp").arg("-r").args(files).arg(&flake));
-    let run = |arguments: &[&str]| {
-        let mut command = nix_command(program, folder.path());
+/// A copy of the flake, with stand-ins for its inputs. A copy keeps the folder `target` out of the Nix store.
+struct FlakeCopy {
+    nix: PathBuf,
+    folder: tempfile::TempDir,
+}
+
+impl FlakeCopy {
+    const INPUTS: [&str; 2] = ["nixpkgs", "nix2container"];
+
+    fn new(nix: &Path) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let flake = folder.path().join("flake");
+        fs::create_dir(&flake).unwrap();
+        let files = ["flake.nix", "nix", "Cargo.toml", "Cargo.lock"].map(|name| format!("{ROOT}/{name}"));
+        run_successfully(clean_command("cp").arg("-r").args(files).arg(&flake));
+        let inputs = Self::INPUTS.map(|name| format!("{ROOT}/tests/peers/nix/{name}"));
+        run_successfully(clean_command("cp").arg("-r").args(inputs).arg(folder.path()));
+        Self { nix: nix.to_owned(), folder }
+    }
+
+    /// The flake reference of `flake` or of an input.
+    fn reference(&self, name: &str) -> String {
+        format!("path:{}", self.folder.path().join(name).display())
+    }
+
+    fn write(&self, path: &str, content: &str) {
+        fs::write(self.folder.path().join(path), content).unwrap();
+    }
+
+    fn run(&self, arguments: &[&str]) -> Vec<u8> {
+        let mut command = nix_command(&self.nix, self.folder.path());
         command.args(arguments).arg("--no-write-lock-file");
-        for input in ["nixpkgs", "nix2container"] {
-            command.args(["--override-input", input, &format!("path:{ROOT}/tests/peers/nix/{input}")]);
+        for input in Self::INPUTS {
+            command.args(["--override-input", input, &self.reference(input)]);
         }
         run_successfully(&mut command)
-    };
-    let place = format!("path:{}", flake.display());
-    let eval = |attribute: &str, apply: &str| -> Value {
-        let of = format!("{place}#{attribute}");
-        serde_json::from_slice(&run(&["eval", "--json", &of, "--apply", apply])).unwrap()
-    };
-    run(&["flake", "check", "--no-build", &place]);
+    }
+
+    /// Applies a Nix function to an output of the flake.
+    fn evaluate(&self, attribute: &str, function: &str) -> Value {
+        let output = format!("{}#{attribute}", self.reference("flake"));
+        serde_json::from_slice(&self.run(&["eval", "--json", &output, "--apply", function])).unwrap()
+    }
+}
+
+/// The compiler, clippy and rustfmt come from the set that `rust-version` selects, or else from the default set.
+fn check_rust(program: &Path) {
+    // The sets of a build's or a shell's compiler and tools.
+    let of_tools = "builtins.catAttrs \"rustSet\"";
+    let of_build = format!("build: {of_tools} ([ build.arguments ] ++ build.arguments.nativeBuildInputs)");
+    let of_shell = format!("shell: {of_tools} shell.arguments.packages");
+
+    let manifest = fs::read_to_string(Path::new(ROOT).join("Cargo.toml")).unwrap();
+    let field = |version: &str| format!("rust-version = \"{version}\"");
+    let current_field = field(env!("CARGO_PKG_RUST_VERSION"));
+    assert!(manifest.contains(&current_field));
+
+    for (required, other_sets, expected) in [
+        ("1.100", json!(["rustPackages_1_99", "rustPackages_1_100"]), "rustPackages_1_100"),
+        ("1.100", json!(["rustPackages_1_99"]), "rustPackages"),
+        ("1.101.2", json!(["rustPackages_1_100", "rustPackages_1_101"]), "rustPackages_1_101"),
+    ] {
+        let flake = FlakeCopy::new(program);
+        flake.write("flake/Cargo.toml", &manifest.replace(&current_field, &field(required)));
+        flake.write("nixpkgs/rust-sets.json", &other_sets.to_string());
+
+        for (output, function, count) in [
+            ("packages.x86_64-linux.default", &of_build, 1),
+            ("checks.x86_64-linux.clippy", &of_build, 2),
+            ("checks.x86_64-linux.format", &of_build, 2),
+            ("devShells.x86_64-linux.default", &of_shell, 2),
+        ] {
+            let sets = flake.evaluate(output, function);
+            assert_eq!(sets, json!(vec![expected; count]), "{output}, Rust {required}, {other_sets}");
+        }
+    }
+}
+
+/// Checks the outputs of the flake, with stand-ins for its inputs.
+fn check_outputs(program: &Path) {
+    let flake = FlakeCopy::new(program);
+    let eval = |attribute: &str, function: &str| flake.evaluate(attribute, function);
+    flake.run(&["flake", "check", "--no-build", &flake.reference("flake")]);
 
     for system in ["x86_64-linux", "aarch64-linux", "aarch64-darwin"] {
         let package =

@@ -96,7 +96,9 @@ let
       pkgs = {
         buildEnv = arguments: "/store/common-${toString (builtins.length arguments.paths)}";
         runCommand = _: { package }: _: "links to ${package}";
-        callPackage = _: _: "/store/quorate-from-source";
+        # The program is only built if the module selects the Rust for it.
+        callPackage = _: { rustPlatform, ... }: rustPlatform.program;
+        rustPackages.rustPlatform.program = "/store/quorate-from-source";
         cacert = "/store/cacert";
         writeText = _: text: text;
         mkShell = arguments: arguments;

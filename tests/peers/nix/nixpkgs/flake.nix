@@ -1,4 +1,6 @@
 # Stand-in for nixpkgs. It has the attributes that flake.nix reads, and it cannot build anything.
+#
+# A test can add the file `rust-sets.json`, a list of names such as `rustPackages_1_100`, for more versions of Rust.
 {
   outputs =
     { self }:
@@ -21,6 +23,11 @@
         optional = condition: value: if condition then [ value ] else [ ];
         optionalString = condition: text: if condition then text else "";
       };
+      otherRustSets =
+        if builtins.pathExists ./rust-sets.json then
+          builtins.fromJSON (builtins.readFile ./rust-sets.json)
+        else
+          [ ];
       for =
         system:
         let
@@ -42,27 +49,34 @@
               inherit name;
               meta = { };
             };
-        in
-        {
-          callPackage = path: _: import path {
-            inherit lib;
+          rustSet = name: {
             # With nixpkgs 26.11, the crate zstd-sys would otherwise fail to find pkg-config.
             rustPlatform.buildRustPackage =
               arguments:
               assert arguments.dontCargoUseSystemLibs or false;
-              make arguments;
+              make (arguments // { rustSet = name; });
+            clippy = tool "clippy" // { rustSet = name; };
+            rustfmt = tool "rustfmt" // { rustSet = name; };
+          };
+          rustSets = lib.genAttrs ([ "rustPackages" ] ++ otherRustSets) rustSet;
+          packageArguments = {
+            inherit lib;
+            inherit (rustSets.rustPackages) rustPlatform;
             stdenv = {
               buildPlatform.canExecute = host: host == system;
               hostPlatform = system;
             };
             installShellFiles = tool "install-shell-files";
           };
-          mkShell = _: tool "shell";
+        in
+        rustSets
+        // {
+          inherit (rustSets.rustPackages) clippy rustfmt;
+          callPackage = path: overrides: import path (packageArguments // overrides);
+          mkShell = arguments: tool "shell" // { inherit arguments; };
           writeText = name: _: tool name;
-          clippy = tool "clippy";
           git = tool "git";
           just = tool "just";
-          rustfmt = tool "rustfmt";
           skopeo = tool "skopeo";
         };
     in
