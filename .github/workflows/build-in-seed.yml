@@ -67,7 +67,7 @@ jobs:
       packages: read # to pull a private seed
     steps:
       # The commit that is built does not decide which images may run.
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           ref: ${{ inputs.policy-ref || github.event.repository.default_branch }}
           persist-credentials: false
@@ -88,7 +88,7 @@ jobs:
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
         env:
           QUORATE_POLICY_REF: ${{ steps.policy.outputs.commit }}
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       # The step calls docker, because the steps of a container job need the programs of a usual Linux system.
@@ -109,7 +109,7 @@ jobs:
             --env "OWNER=$(id -u):$(id -g)" "$SEED" \
             bash -c 'trap "chown -hR $OWNER ." EXIT; bash -euo pipefail -c "$RUN"'
       - if: inputs.keep != ''
-        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: ${{ inputs.artifact }}
           path: ${{ inputs.keep }}

@@ -173,11 +173,11 @@ jobs:
           echo '::error::image-name and build are for one image: give package-name as well'
           exit 1
       - if: inputs.package-name == ''
-        uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - if: inputs.package-name == ''
-        uses: cachix/install-nix-action@8aa03977d8d733052d78f4e008a241fd1dbf36b3 # v31.10.6
+        uses: cachix/install-nix-action@f0447bf06aa65bf41cbcb8dc59be1676534b620c # v32.1.1
         with:
           extra_nix_config: ${{ inputs.nix-conf }}
       - id: find
@@ -237,11 +237,11 @@ jobs:
       s390x-linux: ${{ matrix.system == 's390x-linux' && steps.build.outputs.built || '' }}
       loongarch64-linux: ${{ matrix.system == 'loongarch64-linux' && steps.build.outputs.built || '' }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - if: inputs.build == ''
-        uses: cachix/install-nix-action@8aa03977d8d733052d78f4e008a241fd1dbf36b3 # v31.10.6
+        uses: cachix/install-nix-action@f0447bf06aa65bf41cbcb8dc59be1676534b620c # v32.1.1
         with:
           extra_nix_config: ${{ inputs.nix-conf }}
       - id: build
@@ -277,7 +277,7 @@ jobs:
       matrix:
         include: ${{ fromJSON(needs.find.outputs.jobs || inputs.systems) }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - uses: $/.github/actions/setup

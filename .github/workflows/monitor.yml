@@ -63,7 +63,7 @@ jobs:
     outputs:
       outcome: ${{ steps.monitor.outputs.outcome }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       # Each job of the default branch can replace the cached program and state, so the repository must have no other jobs.
@@ -71,7 +71,7 @@ jobs:
         with:
           cache: "true"
       # A run on the default branch never receives the cache of a pull request.
-      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      - uses: actions/cache/restore@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: quorate-monitor.json
           key: quorate-monitor-${{ inputs.policy }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -98,7 +98,7 @@ jobs:
           ${LOGIN:+"--creds-env=${REGISTRY:+$REGISTRY=}LOGIN"}
       # The state is also saved if a finding fails the job.
       - if: always() && hashFiles('quorate-monitor.json') != ''
-        uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        uses: actions/cache/save@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: quorate-monitor.json
           key: quorate-monitor-${{ inputs.policy }}-${{ github.run_id }}-${{ github.run_attempt }}

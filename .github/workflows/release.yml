@@ -216,7 +216,7 @@ jobs:
     steps:
       # Only the time is read from this commit. The next checkout replaces its files.
       - if: inputs.commit-time && inputs.digest == '' && inputs.release == '' && !inputs.late-votes
-        uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           ref: ${{ github.sha }}
           persist-credentials: false
@@ -225,7 +225,7 @@ jobs:
         run: |
           time="$(git show --no-patch --no-show-signature --format=%ct HEAD)"
           echo "time=$time" >>"$GITHUB_OUTPUT"
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           ref: ${{ inputs.policy-ref || github.event.repository.default_branch }}
           persist-credentials: false
@@ -331,7 +331,7 @@ jobs:
       QUORATE_FETCH_POLICY: "true"
       QUORATE_POLICY_REF: origin/${{ inputs.policy-ref || 'HEAD' }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           ref: ${{ inputs.policy-ref || github.event.repository.default_branch }}
           persist-credentials: false
@@ -387,7 +387,7 @@ jobs:
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}
       - if: ${{ !cancelled() && steps.page.outputs.folder != '' }}
-        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: page-${{ inputs.image-name }}
           path: ${{ steps.page.outputs.folder }}

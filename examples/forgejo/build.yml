@@ -12,7 +12,7 @@ jobs:
     outputs:
       built: ${{ steps.build.outputs.built }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - id: build
@@ -32,7 +32,7 @@ jobs:
         with:
           name: build
           path: ${{ runner.temp }}/quorate-artifacts/build
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - uses: https://github.com/OWNER/quorate/.forgejo/actions/image@COMMIT
@@ -57,7 +57,7 @@ jobs:
       LOGIN: ${{ github.actor }}:${{ secrets.REGISTRY_TOKEN }}
     steps:
       # The checkout keeps its login, with which `promote` follows the policy of the default branch.
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           ref: ${{ github.event.repository.default_branch }}
       - run: quorate assemble "$CANDIDATE" --from-tags "$CANDIDATE" --suffix amd64

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 50
     permissions: { contents: read, packages: write }
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - run: ./quorate publish "$BUILD" --to "$PUBLIC" --source "$SOURCE"
         env:

@@ -22,7 +22,7 @@ jobs:
     outputs:
       idle: ${{ steps.plan.outputs.idle }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       # A run is idle if the plan succeeds and has no work. A refused release must not stop the other ones, so the job
       # `sign` reports it.
@@ -43,7 +43,7 @@ jobs:
     if: needs.plan.outputs.idle != 'true'
     runs-on: linux-amd64
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
         with: { name: plan, path: plan }
@@ -63,7 +63,7 @@ jobs:
       # Keep this step first. If it fails, it can print a runner command of the build, and each earlier action still cleans up.
       - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
         with: { name: results, path: "${{ runner.temp }}/results" }
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - run: mkdir results && mv "$DOWNLOAD/builds.tar" results
         env:

@@ -23,7 +23,7 @@ jobs:
     outputs:
       idle: ${{ steps.plan.outputs.idle }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       # A run is idle if the plan succeeds and has no work. A refused release must not stop the other ones, so the job
       # `sign` reports it.
@@ -36,7 +36,7 @@ jobs:
           test -s plan/work.json
         env:
           GITHUB_TOKEN: ${{ github.token }}
-      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with: { name: plan, path: plan, retention-days: 1 }
   build:
     needs: plan
@@ -54,12 +54,12 @@ jobs:
       amd64: ${{ matrix.arch == 'amd64' && steps.pack.outputs.sum || '' }}
       arm64: ${{ matrix.arch == 'arm64' && steps.pack.outputs.sum || '' }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with: { name: plan, path: plan }
       - run: test "$(uname -m)" = x86_64 || mv quorate-arm64 quorate
-      - uses: cachix/install-nix-action@8aa03977d8d733052d78f4e008a241fd1dbf36b3 # v31.10.6
+      - uses: cachix/install-nix-action@f0447bf06aa65bf41cbcb8dc59be1676534b620c # v32.1.1
       # `rebuild` has a Nix store of its own, which needs user namespaces.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       # The runner is logged in to Docker Hub, and `--build-only` refuses each login for the registry of the image.
@@ -73,7 +73,7 @@ jobs:
           mkdir -p builds results && tar -cf results/builds.tar --hard-dereference -C builds .
           echo "sum=$(sha256sum <results/builds.tar)" >>"$GITHUB_OUTPUT"
       - if: always()
-        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with: { name: "results-${{ matrix.arch }}", path: results, retention-days: 1 }
   sign:
     needs: [plan, build]
@@ -86,9 +86,9 @@ jobs:
     runs-on: ubuntu-24.04
     permissions: { contents: read, packages: write, id-token: write }
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with: { name: "results-${{ matrix.arch }}", path: results }
       - run: |
           if [ "$(sha256sum <results/builds.tar)" != "$BUILT" ]; then

@@ -20,7 +20,7 @@ jobs:
     outputs:
       idle: ${{ steps.plan.outputs.idle }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       # A run is idle if the plan succeeds and has no work. A refused release must not stop the other ones, so the job
       # `sign` reports it.
@@ -33,7 +33,7 @@ jobs:
           test -s plan/work.json
         env:
           GITHUB_TOKEN: ${{ github.token }}
-      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with: { name: plan, path: plan, retention-days: 1 }
   build:
     needs: plan
@@ -41,9 +41,9 @@ jobs:
     runs-on: ubuntu-24.04
     permissions: { contents: read }
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with: { name: plan, path: plan }
       # The runner is logged in to Docker Hub, and `--build-only` refuses each login for the registry of the image.
       - run: docker logout
@@ -51,7 +51,7 @@ jobs:
       - if: always()
         run: mkdir -p builds results && tar -cf results/builds.tar --hard-dereference -C builds .
       - if: always()
-        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with: { name: results, path: results, retention-days: 1 }
   sign:
     needs: [plan, build]
@@ -59,9 +59,9 @@ jobs:
     runs-on: ubuntu-24.04
     permissions: { contents: read, packages: write, id-token: write }
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with: { name: results, path: results }
       # The build chooses the bytes of the archive. The messages of tar repeat some, and a runner obeys commands in a step's output.
       # A hard link can lead to a file of this job, and a crafted archive can hide one from the list.

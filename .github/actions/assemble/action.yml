@@ -75,7 +75,7 @@ runs:
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
     - if: inputs.artifacts != ''
-      uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+      uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
       with:
         pattern: ${{ inputs.artifacts }}
         path: ${{ runner.temp }}/image-artifacts

@@ -42,7 +42,7 @@ runs:
   steps:
     - id: before
       if: inputs.github-cache == 'true'
-      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      uses: actions/cache/restore@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
       with:
         path: ${{ runner.temp }}/quorate-builds
         key: quorate-builds-${{ inputs.keep || inputs.output }}-
@@ -69,7 +69,7 @@ runs:
         FOLDER: ${{ runner.temp }}/quorate-images
       run: bash "$GITHUB_ACTION_PATH/sums.sh" >>"$GITHUB_OUTPUT"
     - if: ${{ !cancelled() && steps.keep.outputs.built }}
-      uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+      uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
       with:
         name: ${{ inputs.keep }}
         path: ${{ runner.temp }}/quorate-images
@@ -89,7 +89,7 @@ runs:
     - if: >-
         steps.cache.outputs.content != '' && steps.before.outputs.cache-matched-key
         != format('quorate-builds-{0}-{1}', inputs.keep || inputs.output, steps.cache.outputs.content)
-      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      uses: actions/cache/save@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
       with:
         path: ${{ runner.temp }}/quorate-builds
         key: quorate-builds-${{ inputs.keep || inputs.output }}-${{ steps.cache.outputs.content }}

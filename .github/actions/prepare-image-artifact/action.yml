@@ -35,7 +35,7 @@ runs:
         mkdir "$FOLDER"
         printf 'RUN_ATTR=#%s\nIMAGE_NAME=%s\nIMAGE_DIGEST=%s\n' \
             "$PACKAGE_NAME" "$IMAGE_NAME" "$DIGEST" >"$FOLDER/image-${DIGEST#sha256:}.env"
-    - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+    - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
       with:
         name: image-${{ inputs.image-name }}-${{ inputs.package-name }}
         path: ${{ runner.temp }}/image-artifact

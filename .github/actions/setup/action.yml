@@ -40,7 +40,7 @@ runs:
     # Every job of the run can replace an artifact, but not an output of another job. So the outputs have the SHA-256 of
     # each program.
     - if: inputs.built != ''
-      uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+      uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
       with:
         pattern: quorate-${{ runner.os }}-${{ runner.arch }}-*
         path: ${{ runner.temp }}/quorate-built
@@ -57,7 +57,7 @@ runs:
         files="$(find . -type f -not -path './.git/*' -not -path './target/*' -print0 | sort -z | xargs -0 "${hash[@]}")"
         echo "sum=$("${hash[@]}" <<<"$files" | head -c 32)" >>"$GITHUB_OUTPUT"
     - if: steps.source.outputs.sum
-      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      uses: actions/cache/restore@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
       with:
         path: ${{ runner.temp }}/quorate-cached
         key: quorate-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}
@@ -73,12 +73,12 @@ runs:
         TEMP: ${{ runner.temp }}
       run: bash "$GITHUB_ACTION_PATH/setup.sh"
     - if: steps.setup.outputs.cached
-      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      uses: actions/cache/save@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
       with:
         path: ${{ runner.temp }}/quorate-cached
         key: quorate-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}
     - if: steps.setup.outputs.keep
-      uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+      uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
       with:
         name: quorate-${{ runner.os }}-${{ runner.arch }}-${{ inputs.keep }}
         path: ${{ steps.setup.outputs.keep }}

@@ -11,7 +11,7 @@ jobs:
           - { system: x86_64-linux, arch: amd64 }
           - { system: aarch64-linux, arch: arm64 }
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       # Stand-in for docker/build-push-action. It pushes the image and sets the same outputs.
       - id: build
         env:

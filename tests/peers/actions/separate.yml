@@ -8,7 +8,7 @@ jobs:
     outputs:
       built: ${{ steps.build.outputs.built }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - id: build
         if: vars.WHERE == 'build'
         uses: ./.forgejo/actions/build
@@ -26,7 +26,7 @@ jobs:
         with:
           name: build
           path: ${{ runner.temp }}/quorate-artifacts/build
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.forgejo/actions/image
         with:
           built: ${{ needs.build.outputs.built }}

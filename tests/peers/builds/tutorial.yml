@@ -15,7 +15,7 @@ jobs:
       ARCH: ${{ matrix.arch }}
     steps:
       - uses: actions/checkout@v7
-      - uses: cachix/install-nix-action@v31
+      - uses: cachix/install-nix-action@v32
       - uses: OWNER/quorate/.github/actions/setup@COMMIT
       - run: nix build .#app-image --out-link result-$ARCH
       - run: quorate push result-$ARCH ghcr.io/acme/app:git-$COMMIT-$ARCH

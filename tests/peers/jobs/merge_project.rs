@@ -155,7 +155,7 @@ impl<'a> MergeProject<'a> {
             ("actions/checkout@", "v7"),
             ("actions/upload-artifact@", "v7"),
             ("actions/download-artifact@", "v8"),
-            ("cachix/install-nix-action@", "v31"),
+            ("cachix/install-nix-action@", "v32"),
         ] {
             let pin = pinned_actions().into_iter().find(|pin| pin.starts_with(name)).unwrap();
             workflow = workflow.replace(&format!("{name}{version}"), &pin);

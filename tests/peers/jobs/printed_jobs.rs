@@ -453,7 +453,7 @@ fn check_flake([act, nix, _]: [&Path; 3]) {
     let job = read_printed_block(page, text);
     let (first_steps, _) = job.split_once("      - run:").unwrap();
     let pin = pinned_actions().into_iter().find(|pin| pin.starts_with("cachix/install-nix-action@")).unwrap();
-    let steps = read_printed_block(page, "--package image").replace("cachix/install-nix-action@v31", &pin);
+    let steps = read_printed_block(page, "--package image").replace("cachix/install-nix-action@v32", &pin);
     project
         .run("pull_request", &format!("{first_steps}{steps}"))
         .exits(0)

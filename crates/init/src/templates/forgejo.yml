@@ -37,11 +37,11 @@ jobs:
     outputs:
       built: ${{ steps.build.outputs.built }}
     steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       # The actions come from the default branch, so that a backport needs no copy. In `.git`, they are no part of the source. #if has_copies
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0 #if has_copies
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1 #if has_copies
         with: #if has_copies
           ref: ${{ github.event.repository.default_branch }} #if has_copies
           path: .git/default-branch #if has_copies
@@ -68,10 +68,10 @@ jobs:
         with:
           name: build-__suffix__
           path: ${{ runner.temp }}/quorate-artifacts/build-__suffix__
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0 #if has_copies
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1 #if has_copies
         with: #if has_copies
           ref: ${{ github.event.repository.default_branch }} #if has_copies
           path: .git/default-branch #if has_copies
@@ -114,12 +114,12 @@ jobs:
       QUORATE_ANNOTATION: __annotation__
     steps:
       # Only the time is read from this commit, as the creation time of the index.
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - run: git show --no-patch --no-show-signature --format=QUORATE_COMMIT_TIME=%ct HEAD >>"$GITHUB_ENV"
       # No file of this job comes from the release. The checkout keeps its login, with which git fetches the policy.
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           ref: ${{ github.event.repository.default_branch }}
       - id: index
