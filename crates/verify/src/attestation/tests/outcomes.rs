@@ -66,7 +66,11 @@ pub(super) fn verify_bytes(
     };
 
     let result = verify(|trust| &trust.sigstore);
-    assert_eq!(result, verify(|trust| &trust.twin), "the result depends on the library's check of the proof");
+    let of_twin = verify(|trust| &trust.twin);
+    // A detail can contain the current time.
+    let [both, alone] = [&result, &of_twin].map(|one| one.as_ref().map_err(|(reason, _)| reason));
+    assert_eq!(both, alone, "the result depends on the library's check of the proof");
+
     result
 }
 
