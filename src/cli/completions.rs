@@ -1,11 +1,10 @@
 //! `quorate completions`.
 
-use clap::{Args, CommandFactory as _};
+use clap::Args;
 use clap_complete::Shell;
 use quorate_report::completions::CompletionScript;
 use quorate_types::error::Error;
 
-use super::Cli;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
 use super::session::CommandSession;
@@ -30,9 +29,9 @@ impl CliCommand for CompletionsArgs {
         RunSettings { shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let mut script = Vec::new();
-        clap_complete::generate(self.shell, &mut Cli::command(), "quorate", &mut script);
+        clap_complete::generate(self.shell, &mut (session.build_command)(), "quorate", &mut script);
         let script = String::from_utf8_lossy(&script).into_owned();
         Ok(CommandOutput::success(CompletionScript { shell: self.shell.to_string(), script }))
     }

@@ -8,7 +8,6 @@ use quorate_report::man::{ManPage, ManReport};
 use quorate_system::files;
 use quorate_types::error::Error;
 
-use super::build_documented_command;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
 use super::option_files::format_path;
@@ -34,8 +33,8 @@ impl CliCommand for ManArgs {
         RunSettings { shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
-        let command = build_documented_command();
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let command = (session.build_documented_command)();
 
         let Some(folder) = &self.folder else {
             let (name, page) = render_man_page(&command)?;

@@ -1,5 +1,7 @@
 //! The command line: one file for each command, and the table of all commands.
 
+use std::sync::LazyLock;
+
 mod anchor;
 mod assemble;
 mod attest;
@@ -148,6 +150,18 @@ impl Cli {
     fn with_help(is_short: bool) -> clap::Command {
         help::apply_help_pages(Self::command(), HELP_GROUPS, is_short)
     }
+}
+
+/// Whether a subcommand such as `policy withdraw` has an option such as `--tls`.
+fn has_option(subcommand: &str, option: &str) -> bool {
+    // Only a run that prints a command pays for this.
+    static PROGRAM: LazyLock<clap::Command> = LazyLock::new(Cli::command);
+
+    let has_own = |command: &clap::Command| {
+        command.get_arguments().any(|argument| argument.get_long() == option.strip_prefix("--"))
+    };
+    let command = subcommand.split(' ').try_fold(&*PROGRAM, |command, name| command.find_subcommand(name));
+    has_own(&PROGRAM) || command.is_some_and(has_own)
 }
 
 /// The whole command line as `--help` describes it, for the manual pages and the command reference.

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use clap::FromArgMatches as _;
+use clap::{CommandFactory as _, FromArgMatches as _};
 use quorate_report::UndecidedReport;
 use quorate_system::ci;
 use quorate_system::ci::CiOutput;
@@ -22,7 +22,7 @@ use super::session::CommandSession;
 use super::typed_command::TypedCommand;
 use super::usage_tips::improve_tips;
 use super::variables::refuse_former_variables;
-use super::{AnyCommand, Cli, help, node};
+use super::{AnyCommand, Cli, build_documented_command, has_option, help, node};
 
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
 const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);
@@ -35,7 +35,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 /// Runs the command line, with the text that `--version` prints, and returns the exit code.
 pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: &'static str) -> ExitCode {
     let arguments = Vec::from_iter(arguments);
-    let typed = TypedCommand::new(&arguments);
+    let typed = TypedCommand::new(&arguments, has_option);
     let ParsedArguments { cli: Cli { options, command }, key_check, variable_check } =
         match parse_arguments(arguments, version) {
             Ok(parsed) => parsed,
@@ -60,6 +60,8 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         repository,
         held_warnings,
         variable_check,
+        build_command: Cli::command,
+        build_documented_command,
     };
     let mut outputs = ReportOutputs::new(&session, ci);
     let complete_hint = |error: Error| error.with_user_options(&session.typed.to_user_options());

@@ -92,6 +92,10 @@ pub(super) struct CommandSession {
     pub(super) held_warnings: Mutex<Option<Vec<String>>>,
     /// An error if the former variable of an option has a value.
     pub(super) variable_check: Result<(), Error>,
+    /// Builds the definition of all commands. A command cannot import it, because it is a part of that definition.
+    pub(super) build_command: fn() -> clap::Command,
+    /// Builds the definition of all commands as `--help` describes it.
+    pub(super) build_documented_command: fn() -> clap::Command,
 }
 
 impl Messages for CommandSession {

@@ -3,16 +3,14 @@
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::path::Path;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::OnceLock;
 
-use clap::CommandFactory as _;
 use clap::builder::{BoolishValueParser, TypedValueParser as _};
 use quorate_report::printed_command::{CommandOption, UserOptions};
 use quorate_report::style::quote_for_shell;
 use quorate_system::files;
 use quorate_types::oci::Reference;
 
-use super::Cli;
 use super::option_files::format_path;
 use super::value_parsers::parse_image_name;
 use super::variables::is_variable_set;
@@ -39,6 +37,9 @@ const SHARED_OPTIONS: [&str; 16] = [
 /// Like [`SHARED_OPTIONS`], but without a value.
 const SHARED_SWITCHES: [&str; 2] = ["--fetch-policy", "--offline"];
 
+/// Whether a subcommand has an option. Only the root of the command line knows all subcommands.
+type HasOption = fn(&str, &str) -> bool;
+
 /// The arguments after the name of the program.
 #[derive(Clone)]
 pub(super) struct TypedCommand {
@@ -48,17 +49,18 @@ pub(super) struct TypedCommand {
     uses_default_branch: OnceLock<()>,
     /// Set if the cluster file has projects.
     has_projects: OnceLock<()>,
+    has_option: HasOption,
 }
 
 impl TypedCommand {
-    pub(super) fn new(arguments: &[OsString]) -> Self {
+    pub(super) fn new(arguments: &[OsString], has_option: HasOption) -> Self {
         let words: Option<Vec<String>> =
             arguments.iter().skip(1).map(|word| word.to_str().map(str::to_owned)).collect();
-        Self::from_words(words.unwrap_or_default())
+        Self::from_words(words.unwrap_or_default(), has_option)
     }
 
-    fn from_words(words: Vec<String>) -> Self {
-        Self { words, uses_default_branch: OnceLock::new(), has_projects: OnceLock::new() }
+    fn from_words(words: Vec<String>, has_option: HasOption) -> Self {
+        Self { words, uses_default_branch: OnceLock::new(), has_projects: OnceLock::new(), has_option }
     }
 
     /// From now on, printed checks get `--fetch-policy` instead of the policy in the current folder.
@@ -83,7 +85,7 @@ impl TypedCommand {
         let switches = SHARED_SWITCHES.into_iter().filter(|name| self.has_switch(name));
         options.extend(switches.map(|name| CommandOption { name, value: None }));
 
-        let options = UserOptions::new(options, has_option);
+        let options = UserOptions::new(options, self.has_option);
         self.add_log_keys(self.add_options_for_checks(options))
     }
 
@@ -165,18 +167,18 @@ impl TypedCommand {
                 kept.push(word.clone());
             }
         }
-        Self::from_words(kept)
+        Self::from_words(kept, self.has_option)
     }
 
     pub(super) fn without_switch(&self, name: &str) -> Self {
-        Self::from_words(self.words.iter().filter(|word| *word != name).cloned().collect())
+        Self::from_words(self.words.iter().filter(|word| *word != name).cloned().collect(), self.has_option)
     }
 
     /// This command with a further argument before the typed argument `next`.
     pub(super) fn with_argument_before(&self, next: &str, argument: &str) -> Option<Self> {
         let mut words = self.words.clone();
         words.insert(words.iter().position(|word| word == next)?, argument.to_owned());
-        Some(Self::from_words(words))
+        Some(Self::from_words(words, self.has_option))
     }
 
     /// The `promote` command for a step of this command. It gets the `own` options, and the typed ones that affect its verdict.
@@ -189,7 +191,7 @@ impl TypedCommand {
         let mut words = vec!["promote".to_owned(), image.to_string()];
         words.extend(options.flat_map(|(name, value)| [name, value]).map(str::to_owned));
         words.extend(SHARED_SWITCHES.into_iter().filter(|name| self.has_switch(name)).map(str::to_owned));
-        Self::from_words(words)
+        Self::from_words(words, self.has_option)
     }
 
     /// This command for another image, with further options.
@@ -202,7 +204,7 @@ impl TypedCommand {
         let is_image = |word: &str| parse_image_name::<Reference>(word).is_ok_and(|image| image == *typed);
         let words =
             self.words.iter().map(|word| if is_image(word) { other.to_string() } else { word.clone() });
-        Self::from_words(words.collect()).with_options(options)
+        Self::from_words(words.collect(), self.has_option).with_options(options)
     }
 }
 
@@ -220,18 +222,6 @@ pub(super) fn append_command(advice: &str, command: Option<String>) -> String {
 
 fn format_command<'a>(words: impl Iterator<Item = &'a str>) -> String {
     words.fold("quorate".to_owned(), |text, word| text + " " + &quote_for_shell(word))
-}
-
-/// Whether a subcommand such as `policy withdraw` has an option such as `--tls`.
-fn has_option(subcommand: &str, option: &str) -> bool {
-    // Only a run that prints a command pays for this.
-    static PROGRAM: LazyLock<clap::Command> = LazyLock::new(Cli::command);
-
-    let has_own = |command: &clap::Command| {
-        command.get_arguments().any(|argument| argument.get_long() == option.strip_prefix("--"))
-    };
-    let command = subcommand.split(' ').try_fold(&*PROGRAM, |command, name| command.find_subcommand(name));
-    has_own(&PROGRAM) || command.is_some_and(has_own)
 }
 
 /// Each long option with its value. A switch gets the next word.
@@ -268,9 +258,10 @@ mod tests {
     use quorate_report::printed_command::PrintedCommand;
 
     use super::*;
+    use crate::cli::has_option;
 
     fn typed(line: &str) -> TypedCommand {
-        TypedCommand::new(&line.split(' ').map(OsString::from).collect::<Vec<_>>())
+        TypedCommand::new(&line.split(' ').map(OsString::from).collect::<Vec<_>>(), has_option)
     }
 
     #[test]

@@ -21,28 +21,12 @@ use super::cluster_rules::ClusterRules;
 use super::namespace_share::NamespaceShare;
 use super::requester::{Caller, Requester};
 use super::server::ServerResponse;
+use crate::phase::AdmissionPhase;
 
 /// How many Pods of a workload are read for an update of its template.
 const MAX_REPLACED_PODS: usize = 20;
 /// The most projects whose problems one response names. The API server limits the length of all warnings together.
 const MAX_PROJECT_WARNINGS: usize = 2;
-
-/// The two calls of the API server for one object, in their order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AdmissionPhase {
-    Mutate,
-    Validate,
-}
-
-impl AdmissionPhase {
-    /// The value of the label `path` in metrics.
-    fn metrics_label(self) -> &'static str {
-        match self {
-            Self::Mutate => "mutate",
-            Self::Validate => "validate",
-        }
-    }
-}
 
 impl AdmissionWebhook {
     /// Answers an `AdmissionReview` within `time_limit`.

@@ -6,7 +6,8 @@ use std::rc::Rc;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
-use crate::object_fields::{Field, is_kept_in_files};
+use crate::json_shape::JsonShape;
+use crate::object_fields::{Field, FieldValue, is_kept_in_files};
 
 /// The most objects in one text, and the most image references, including repetitions.
 pub(super) const MAX_OBJECTS_OR_IMAGES: usize = 300_000;
@@ -160,5 +161,23 @@ impl<'de> Deserialize<'de> for DocumentNode {
         }
 
         deserializer.deserialize_any(DocumentNodeVisitor)
+    }
+}
+
+impl FieldValue for DocumentNode {
+    fn select_shape(shape: JsonShape) -> Option<JsonShape> {
+        shape.for_files()
+    }
+
+    fn find_child(&self, key: &str) -> Option<&Self> {
+        self.find(key)
+    }
+
+    fn list_entries(&self) -> Option<impl Iterator<Item = &Self>> {
+        self.as_list().map(|list| list.iter().map(AsRef::as_ref))
+    }
+
+    fn to_text(&self) -> Option<&str> {
+        self.as_text()
     }
 }

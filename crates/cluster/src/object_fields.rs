@@ -15,7 +15,6 @@ use serde::de::DeserializeSeed as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use crate::document::DocumentNode;
 use crate::json_shape::JsonShape::{self, Fields, Labels, List, OnlyFiles, OnlyWebhook, Scalar};
 
 /// With this annotation set to `true`, a workload only gets warnings. Its Pods are still refused.
@@ -176,24 +175,6 @@ impl FieldValue for Value {
     }
 }
 
-impl FieldValue for DocumentNode {
-    fn select_shape(shape: JsonShape) -> Option<JsonShape> {
-        shape.for_files()
-    }
-
-    fn find_child(&self, key: &str) -> Option<&Self> {
-        self.find(key)
-    }
-
-    fn list_entries(&self) -> Option<impl Iterator<Item = &Self>> {
-        self.as_list().map(|list| list.iter().map(AsRef::as_ref))
-    }
-
-    fn to_text(&self) -> Option<&str> {
-        self.as_text()
-    }
-}
-
 /// An object or one of its fields, with its place in the table.
 ///
 /// A skipped field looks like an absent one, which could hide an image. So a read of a key that the table lacks at this
@@ -290,6 +271,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::document::DocumentNode;
 
     #[test]
     fn each_reader_keeps_its_fields_of_the_table() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 
+use crate::free_space::count_free_bytes;
 use crate::machine::{BuildMachine, BuildRecipe};
 use crate::removal::warn_if_not_removed;
 use crate::unwritable::FOLDER_OPTIONS;
@@ -108,9 +109,4 @@ impl BuildMachine {
 /// Whether the disk of a folder may be too full for a git fetch, or for the state.
 pub fn is_nearly_full(folder: &Path) -> bool {
     count_free_bytes(folder).is_some_and(|free| free < NEARLY_FULL_BELOW)
-}
-
-/// The free space of the file system that has a folder. `None` if it is not known.
-pub(crate) fn count_free_bytes(folder: &Path) -> Option<u64> {
-    rustix::fs::statvfs(folder).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }

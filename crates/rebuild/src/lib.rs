@@ -6,7 +6,8 @@
 //! source_check       the signature and the branch of a release, with signer_keys
 //! checkout           their submodules, LFS files and file modes
 //! machine            one build, within limits of time and disk space
-//!   disk_space       what is removed if space is missing
+//!   build_order      what is built
+//!   disk_space       what is removed if space is missing, by the measure of free_space
 //!   requirements     what the machine needs, and the fix for each fault
 //!   sandbox          by a command
 //!   id_mapping       its users and groups
@@ -30,10 +31,12 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod build_log;
+pub mod build_order;
 mod checkout;
 pub mod committed_files;
 pub mod disk_space;
 pub mod failure_hint;
+mod free_space;
 mod git;
 pub mod id_mapping;
 pub mod job;

@@ -9,22 +9,20 @@ use quorate_clients::credentials::pull_login::PullLogin;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::git_address::GitHost;
-use quorate_types::oci::{Digest, NixSystem};
-use quorate_verify::attestation::CommitHash;
-use tokio::process::Command;
+use quorate_types::oci::Digest;
 
 use crate::build_log::{find_nix_error, find_script_failure};
+use crate::build_order::{BuildOrder, checkout_shell};
 use crate::failure_hint::{find_hint_in_log, find_missing_script};
 use crate::id_mapping::IdMapping;
 use crate::job::{RebuildJob, ResultRefScope};
 use crate::log_writer::run_logged;
-use crate::mirror::GitMirror;
 use crate::nix::{FlakeRecipe, LocationEffect};
-use crate::output::{BuildFolder, to_result_variable};
-use crate::programs::{command_with_umask, run_for_text};
+use crate::output::BuildFolder;
+use crate::programs::run_for_text;
 use crate::removal::{discard_folder, force_remove_folder, warn_if_not_removed};
 use crate::requirements::{describe_noexec_fix, require_program};
-use crate::sandbox::{BuildConditions, Sandbox};
+use crate::sandbox::Sandbox;
 use crate::unwritable_path_error;
 
 /// How an image is built. The owner of the machine chooses it, never a vote.
@@ -34,30 +32,6 @@ pub enum BuildRecipe {
     Flake(FlakeRecipe),
     /// A shell command.
     Command(String),
-}
-
-/// Why a job is built. This decides which outputs in the Nix store a flake may use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BuildAttempt {
-    /// The first build may use all outputs that `rebuild` has built.
-    First,
-    /// The first build after `--retry` uses no outputs of earlier runs.
-    Retry,
-    /// The second build uses no built output of the first.
-    Second,
-}
-
-/// One build of a commit.
-pub struct BuildOrder<'a> {
-    pub mirror: &'a GitMirror,
-    pub git_ref: &'a str,
-    pub commit: &'a CommitHash,
-    pub committer_time: u64,
-    pub system: NixSystem,
-    /// The target and the result of the other builders. `None` for `--check`.
-    pub job: Option<&'a RebuildJob>,
-    pub attempt: BuildAttempt,
-    pub conditions: BuildConditions,
 }
 
 /// The build settings of this machine.
@@ -275,23 +249,4 @@ fn describe_missing_script(script: &str, order: &BuildOrder<'_>) -> String {
     format!(
         "the commit has no `{script}`: {fix}. For a flake, use the policy's `targets` or `--package NAME` instead of `--build`"
     )
-}
-
-/// A shell in the checkout. The script is its next argument.
-pub(crate) async fn checkout_shell(
-    sandbox: Option<&Sandbox>,
-    folder: &BuildFolder,
-    conditions: BuildConditions,
-) -> Result<Command, Error> {
-    if let Some(sandbox) = sandbox {
-        return sandbox.shell_command(folder, conditions, None).await;
-    }
-
-    let mut shell = command_with_umask("sh");
-    shell
-        .arg("-euc")
-        .current_dir(folder.source_folder())
-        .env("RESULT", to_result_variable(&folder.source_folder(), &folder.image_path()));
-    shell.envs(folder.login_variables(&folder.login()));
-    Ok(shell)
 }

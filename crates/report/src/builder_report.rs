@@ -10,7 +10,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 
 use crate::json::json_types;
-use crate::rebuild::RebuildStatus;
+use crate::rebuild_status::RebuildStatus;
 use crate::style::{format_count, join_with_conjunction};
 
 const STATUS_ANNOTATION: &str = "dev.quorate.report.status";

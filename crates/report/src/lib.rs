@@ -43,6 +43,7 @@ pub mod push;
 pub mod ready;
 pub mod rebuild;
 pub mod rebuild_check;
+mod rebuild_status;
 mod refusal_advice;
 pub mod release;
 mod render;

@@ -10,7 +10,7 @@ pub use quorate_types::reason::VerdictNoteCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::decision::outlook::QuorumObstacle;
-use quorate_verify::policy::decision::repairs::PolicyRepair;
+use quorate_verify::policy::decision::verdict::PolicyRepair;
 use quorate_verify::policy::{ImageUnderCheck, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus};
 use quorate_verify::release_log::ReleaseLogEntry;
 

@@ -1,6 +1,7 @@
 //! `quorate init`.
 
 mod part;
+mod part_arg;
 mod pieces_arg;
 mod prompt;
 mod review;
@@ -23,7 +24,7 @@ use quorate_types::oci::{Reference, Repository};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
 
-use self::part::InitPart;
+use self::part_arg::InitPart;
 use self::pieces_arg::{COPIES, PiecesArg};
 use self::prompt::{TerminalPrompt, asks_optional_questions, parse_one_line_command};
 use self::review::{Proposal, SettingsReview, connect_unless_offline};

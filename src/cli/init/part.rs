@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use clap::ValueEnum;
 use quorate_init::first_policy::FirstPolicy;
 use quorate_init::{BUILD_SCRIPT, ExistingReleaseJobs, Forge, ForgeRepository, GeneratedFile, POLICY_PATH};
 use quorate_report::init::{
@@ -23,14 +22,6 @@ use crate::ops::init::{
     DetectedProject, FreshCopies, InitRequest, InitScope, PrivateSigstore, detect_forge, find_checkout,
     list_forges_with_copies, require_files_absent,
 };
-
-/// A part that `init` can write without the others.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum InitPart {
-    Policy,
-    BuildImage,
-    Actions,
-}
 
 impl InitArgs {
     pub(super) async fn write_policy(&self, session: &CommandSession) -> Result<CommandOutput, Error> {

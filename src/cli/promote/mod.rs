@@ -2,6 +2,7 @@
 
 mod job_result;
 mod ready;
+mod ready_args;
 mod steps;
 mod unmerged_policy;
 
@@ -26,7 +27,7 @@ use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use url::Url;
 
 use self::job_result::JobResultArgs;
-use self::ready::ReadyArgs;
+use self::ready_args::ReadyArgs;
 pub(super) use self::steps::{PromoteSettings, PromotionResources, acknowledge_interrupt};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;

@@ -1,10 +1,7 @@
 //! `promote --ready`: each promotion that is due in a repository.
 
 use std::collections::BTreeSet;
-use std::str::FromStr;
 
-use clap::Args;
-use clap::builder::BoolishValueParser;
 use futures_util::future::try_join;
 use quorate_clients::registry::{Access, Registry};
 use quorate_judge::context::{JudgingContext, VotePurpose};
@@ -15,11 +12,12 @@ use quorate_system::policy_source::has_origin;
 use quorate_system::{files, git};
 use quorate_types::error::Error;
 use quorate_types::oci::pattern::RepositoryPattern;
-use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::plan::AllowedTargets;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 use quorate_verify::policy::{ImageRule, Policy};
 
+use super::ready_args::{ReadyArgs, ReviewedWrite};
 use super::steps::check_quorum_and_tags;
 use super::{PromoteArgs, PromoteSettings, PromotionResources};
 use crate::cli::command::CommandOutput;
@@ -29,42 +27,9 @@ use crate::cli::release_records::ReleaseRecordArgs;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts;
 use crate::cli::typed_command::append_command;
-use crate::cli::value_parsers::{NO_REQUIREMENT, SeparatedList, flatten_lists};
+use crate::cli::value_parsers::{NO_REQUIREMENT, flatten_lists};
 use crate::ops::ready::{ReviewedWrites, plan_ready_promotions};
 use crate::ops::status::{JobOptions, StatusRun};
-
-#[derive(Args)]
-pub(super) struct ReadyArgs {
-    /// Promote each version that has its votes and lacks its tags
-    ///
-    /// For a scheduled job. A version is skipped unless the git remote has its git tag at the voted commit, and no rollback is
-    /// undone. A tag that names a withdrawn release returns to the newest released version that fits. With `--to`, each
-    /// promoted release is also copied.
-    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_READY")]
-    pub(super) ready: bool,
-    /// With `--ready`: text before the commit in the tags of candidates, or `any`
-    ///
-    /// Each variant of an image has its own. Candidates such as `git-v1.4.2` belong to the default.
-    #[arg(long, value_name = "PREFIX", default_value = "git-", env = "QUORATE_COMMIT_PREFIX")]
-    commit_prefix: String,
-    /// With `--ready`: write nothing but these tags, as in the step output `due` of a dry run
-    #[arg(long, value_name = "TAG=DIGEST", env = "QUORATE_PROMOTE_ONLY")]
-    only: Vec<SeparatedList<ReviewedWrite>>,
-}
-
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct ReviewedWrite(Tag, Digest);
-
-impl FromStr for ReviewedWrite {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parsed = text
-            .split_once('=')
-            .and_then(|(tag, digest)| Some(Self(tag.parse().ok()?, digest.parse().ok()?)));
-        parsed.ok_or("write TAG=DIGEST, as in the step output `due` of `promote --ready --dry-run`")
-    }
-}
 
 impl ReadyArgs {
     pub(super) fn refuse_options_without_ready(&self) -> Result<(), Error> {

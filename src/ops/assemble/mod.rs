@@ -3,6 +3,7 @@
 pub(crate) mod omitted_platforms;
 pub(crate) mod options;
 pub(crate) mod platform_tags;
+mod request;
 pub(crate) mod source_options;
 pub(super) mod sources;
 
@@ -11,8 +12,8 @@ use quorate_clients::registry;
 use quorate_clients::registry::Registry;
 use quorate_clients::registry::tag_writer::{self, CandidateTag};
 use quorate_image::handover::ImageSource;
-use quorate_image::release::{AssemblyRefusal, ImageFaultCode, ReleaseRequirements, SourceImage};
-use quorate_image::{Annotations, ImageLocation, ImageStore, release};
+use quorate_image::release::{AssemblyRefusal, ImageFaultCode, SourceImage};
+use quorate_image::{ImageLocation, ImageStore, release};
 use quorate_report::assemble::{AssembleOutcome, AssembledIndex};
 use quorate_storage::layout::ImageLayout;
 use quorate_storage::{images, layers};
@@ -21,44 +22,14 @@ use quorate_types::oci::annotation;
 use quorate_types::oci::{ImageIndex, Reference, Tag, TagOrDigest, media_type};
 use quorate_types::text::to_printable_line;
 
-use self::platform_tags::{check_platform_tags, describe_dropped_platforms};
+use self::platform_tags::{check_platform_tags, describe_dropped_platforms, describe_unread_target};
+pub(crate) use self::request::{AssembleRequest, IndexType};
 use self::sources::{AssembleInputs, MAX_SOURCE_IMAGES, read_sources};
 use super::attachments::attach_index_artifacts;
 use super::early_stop::{RefusalOrError, join_in_order};
 
 /// The maximum number of candidate tags.
 const MAX_CANDIDATE_TAGS: usize = 100;
-
-/// The media type of an index.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum IndexType {
-    /// An OCI image index.
-    Oci,
-    /// Docker's manifest list.
-    Docker,
-}
-
-/// The inputs of `assemble`.
-#[derive(Debug)]
-pub(crate) struct AssembleRequest {
-    /// The destination of the index.
-    pub(crate) store: ImageStore,
-    /// The tags of the index. Without tags, the index is written only by digest.
-    pub(crate) tags: Vec<CandidateTag>,
-    /// The images. Images from other locations are copied to the destination.
-    pub(crate) sources: Vec<ImageSource>,
-    /// The required platforms and commit.
-    pub(crate) expected: ReleaseRequirements,
-    /// Annotations of the index and its descriptors.
-    pub(crate) annotations: Annotations,
-    /// The media type of the index. The default is OCI, with a fallback to Docker's type if the registry
-    /// refuses an OCI index of Docker manifests.
-    pub(crate) index_type: Option<IndexType>,
-    /// Whether to read the layers as well.
-    pub(crate) check_content: bool,
-    /// Whether to write nothing.
-    pub(crate) dry_run: bool,
-}
 
 /// Assembles the index.
 ///
@@ -178,11 +149,6 @@ fn describe_removed_login(key: &str) -> String {
         "a login is removed from the annotation `{}`, because each reader of the index would see it",
         to_printable_line(key)
     )
-}
-
-/// A dry run needs no access to the target, so an error there is a warning.
-fn describe_unread_target(error: &Error) -> String {
-    format!("a real run may fail: {}", error.to_string_with_causes())
 }
 
 /// Stores the images that the target already has by digest, so that they outlast their tags. Returns a warning for each

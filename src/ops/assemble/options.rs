@@ -16,8 +16,8 @@ use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::decision::promotion::parse_version_in_candidate_tag;
 use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 
+use super::request::{AssembleRequest, IndexType};
 use super::source_options::{SelectedSources, SourceOptions};
-use super::{AssembleRequest, IndexType};
 use crate::ops::broken_policy::BrokenPolicy;
 
 const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \

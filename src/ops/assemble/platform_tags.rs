@@ -9,7 +9,7 @@ use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Platform, Tag};
 
-use super::AssembleRequest;
+use super::request::AssembleRequest;
 use super::sources::read_sources;
 use crate::ops::early_stop::RefusalOrError;
 
@@ -78,7 +78,7 @@ pub(super) async fn check_platform_tags(
 
         let tagged = match read_tagged_images(registry, &request.store, tag).await {
             Err(error) if request.dry_run => {
-                warnings.push(super::describe_unread_target(&error));
+                warnings.push(describe_unread_target(&error));
                 continue;
             }
             read => read?,
@@ -142,4 +142,9 @@ async fn read_tagged_images(
         Err(RefusalOrError::Failed(error)) if error.is_not_found() => Ok(Vec::new()),
         Err(RefusalOrError::Failed(error)) => Err(error),
     }
+}
+
+/// A dry run needs no access to the target, so an error there is a warning.
+pub(super) fn describe_unread_target(error: &Error) -> String {
+    format!("a real run may fail: {}", error.to_string_with_causes())
 }

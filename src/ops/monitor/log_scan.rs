@@ -23,8 +23,8 @@ use sigstore_merkle::verify_consistency_proof;
 use sigstore_types::Sha256Hash;
 use url::Url;
 
-use super::MonitorRequest;
 use super::log_search::{IndexSearchResult, search_rekor_index};
+use super::request::MonitorRequest;
 
 /// How many batches of entries are read concurrently.
 const MAX_CONCURRENT_READS: usize = 8;

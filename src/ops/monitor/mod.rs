@@ -3,12 +3,12 @@
 
 mod log_scan;
 mod log_search;
+mod request;
 mod signatures;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use jiff::SignedDuration;
 use quorate_clients::http::service::ServiceClient;
@@ -19,12 +19,12 @@ use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::attestation::{AcceptedSigner, NamedTrusts};
 use quorate_verify::monitor::state::MAX_OPEN_SIGNATURES;
-use quorate_verify::monitor::{BuilderWatchList, MonitorState, OpenSignature, SignatureRecord};
+use quorate_verify::monitor::{BuilderWatchList, MonitorState, OpenSignature};
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::model::builder::Revocation;
-use url::Url;
 
 use self::log_scan::TransparencyLogScan;
+pub(crate) use self::request::MonitorRequest;
 use self::signatures::{self as audit_signatures, SearchFailures};
 use quorate_judge::context::{JudgingContext, VotePurpose};
 
@@ -32,31 +32,6 @@ use quorate_judge::context::{JudgingContext, VotePurpose};
 const SEARCH_AGAIN_AFTER: SignedDuration = SignedDuration::from_hours(1);
 /// A log that does not respond is an error until this time after the end of its key. Later, it counts as switched off.
 const LOG_SWITCHED_OFF_AFTER: SignedDuration = SignedDuration::from_hours(7 * 24);
-
-/// The inputs of `monitor`.
-pub(crate) struct MonitorRequest {
-    /// The state of the last run.
-    pub(crate) state: Option<MonitorState>,
-    /// The first entry to read in a log that is not in the state. The default is the end of the log.
-    pub(crate) from: Option<u64>,
-    /// URLs by log name, which override the URLs in the trusted root.
-    pub(crate) addresses: BTreeMap<String, Url>,
-    /// Checkpoints from other monitors. The current trees must be consistent with them.
-    pub(crate) checkpoints: Vec<String>,
-    /// The operators' record of their own signatures.
-    pub(crate) record: SignatureRecord,
-    /// Repositories to search in addition to the repositories of the policy.
-    pub(crate) places: Vec<Repository>,
-    /// How long other builders have to agree with an attached vote.
-    pub(crate) patience: SignedDuration,
-    /// The delay before a second search for a missing signature. Builders attach a vote shortly after logging
-    /// it.
-    pub(crate) settle: Duration,
-    /// Whether this is a first run, in which logs without state are expected.
-    pub(crate) first: bool,
-    /// The file to save the state to while logs are read.
-    pub(crate) progress: Option<PathBuf>,
-}
 
 /// Reads the new entries of every log, and accounts for the signatures of builders.
 pub(crate) async fn monitor_logs(

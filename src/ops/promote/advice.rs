@@ -9,9 +9,10 @@ use quorate_verify::policy::Policy;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::plan::{TagPlan, TagStep};
 
+use super::PromoteArguments;
 use super::current_tags::ImageUnderTag;
 use super::newer_release::NewerRelease;
-use super::{PromoteArguments, PromotionRun};
+use super::run::PromotionRun;
 
 /// Builds the `promote` commands for the tags of one repository.
 pub(crate) struct PromotionAdvisor<'a> {

@@ -11,7 +11,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::policy::plan::{CurrentTag, TagPlan, TagStep};
 use quorate_verify::policy::{Approval, TagKind};
 
-use super::PromotionRun;
+use super::run::PromotionRun;
 use crate::ops::withdraw::find_version_tags_of_images;
 
 /// The statuses with which registries block an image: Harbor has 412, and scanning proxies have 403.

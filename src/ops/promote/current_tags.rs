@@ -24,7 +24,7 @@ use quorate_verify::policy::{Approval, TagKind};
 
 use super::blocked_image::RegistryBlock;
 use super::newer_release::{NewerRelease, RepositoryTagList};
-use super::{ApprovedImage, PromotionRun};
+use super::run::{ApprovedImage, PromotionRun};
 
 /// A tag, and the image that it names before the promotion.
 pub(super) struct ImageUnderTag {

@@ -8,7 +8,7 @@ use quorate_types::oci::Tag;
 use quorate_verify::policy::TagKind;
 
 use super::current_tags::EarlyTags;
-use super::{PromotionEarlyEnd, PromotionRun};
+use super::run::{PromotionEarlyEnd, PromotionRun};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Attempt {

@@ -26,7 +26,7 @@ use serde_json::json;
 
 use super::current_tags::EarlyTags;
 use super::early_tags::Attempt;
-use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
+use super::run::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::ops::attachments::{copy_attachments, find_release_attachments};
 use crate::ops::promote::copy;
 

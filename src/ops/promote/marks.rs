@@ -18,8 +18,8 @@ use quorate_verify::policy::plan::rollback_mark::{BoundTags, PlatformImages, is_
 use quorate_verify::policy::{Approval, ImageUnderCheck, TagSearchScope};
 
 use super::newer_release::RepositoryTagList;
+use super::run::{ApprovedImage, PromotionRun};
 use super::tag_state::TagWrite;
-use super::{ApprovedImage, PromotionRun};
 
 /// The most tags that are read to find the releases that one tag passes over.
 const MAX_SEARCHED_TAGS: usize = 1_000;

@@ -5,13 +5,13 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `request` | the inputs |
+//! | `request`, `run` | the inputs, and the state that all steps share |
 //! | `judge` | the verdict, and the copy to another repository |
 //! | `other_versions` | notes about further versions with the same images |
 //! | `current_tags`, `newer_release` | the reads that the planner asks for: the images under the tags, and newer releases |
 //! | `early_tags` | begins these reads during the verdict |
 //! | `blocked_image` | an image under a tag that the registry refuses to serve |
-//! | `followed_branch` | notices that the branch of a fetched policy has changed it |
+//! | `followed_branch`, `policy_change` | notices that the branch of a fetched policy has changed it |
 //! | `progress` | the state that outlasts an attempt, and a change of the policy |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
 //! | `marks` | the marks that a rollback writes |
@@ -35,10 +35,12 @@ mod judge;
 mod marks;
 mod newer_release;
 mod other_versions;
+mod policy_change;
 mod preview;
 mod progress;
 mod record_quorum;
 mod request;
+mod run;
 mod steps;
 mod tag_state;
 mod tag_transaction;
@@ -48,13 +50,11 @@ mod untag;
 mod wait;
 mod warnings;
 
-use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::time::Duration;
 
 pub(crate) use advice::PromotionAdvisor;
 pub(crate) use blocked_image::BlockedTags;
-pub(crate) use followed_branch::FollowedBranch;
 pub(crate) use preview::{PromoteArguments, preview_promotion};
 pub(crate) use progress::PromotionProgress;
 use quorate_clients::registry::{RawManifest, Registry};
@@ -62,62 +62,22 @@ use quorate_report::promote::{PromoteReport, PromotionOutcome};
 use quorate_system::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Tag};
 use quorate_verify::attestation::NamedTrusts;
-use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
-use quorate_verify::policy::{
-    Approval, ImageEvidence, ImageUnderCheck, Policy, ReleaseExpectations, TagKind, VerdictPurpose,
-};
+use quorate_verify::policy::{Policy, VerdictPurpose};
 pub(crate) use request::{PromoteRequest, classify_tags};
 use serde_json::json;
 pub(crate) use taken_version::find_taken_tag;
 
 use self::early_tags::Attempt;
+pub(crate) use self::followed_branch::FollowedBranch;
+use self::run::{PromotionEarlyEnd, PromotionRun, to_changed_policy_error};
 use self::steps::PlannedPromotion;
 use self::taken_version::ReadVersionTags;
 use self::wait::PromotionWait;
 use super::builder_reports::read_builder_reports;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::requirements::build_requirements;
-
-/// A request, and the settings that all its steps share.
-struct PromotionRun<'a> {
-    request: &'a PromoteRequest<'a>,
-    context: JudgingContext<'a>,
-    expected: ReleaseExpectations,
-    commit_hints: CommitHints,
-    /// The tags of the request, and how each may move. Empty if the policy derives them from the votes.
-    named_tags: Vec<(Tag, TagKind)>,
-    copy_totals: &'a Mutex<copy::CopyTotals>,
-    followed_branch: Option<&'a FollowedBranch<'a>>,
-    /// The images that the registry has served after their tags were written.
-    served_images: Mutex<BTreeSet<Digest>>,
-    messages: &'a (dyn Messages + Sync),
-}
-
-/// An image that tags may move to.
-struct ApprovedImage {
-    approval: Approval,
-    candidate: ImageUnderCheck,
-    evidence: ImageEvidence,
-}
-
-/// Why a promotion ends before its last step.
-enum PromotionEarlyEnd {
-    /// No decision was reached.
-    Undecided(Error),
-    /// The report has the refusal or the failure.
-    Reported(Box<PromoteReport>),
-    /// The branch of the policy has changed it.
-    PolicyChanged,
-}
-
-impl From<Error> for PromotionEarlyEnd {
-    fn from(error: Error) -> Self {
-        Self::Undecided(error)
-    }
-}
 
 /// Promotes the image. If the branch of the policy changes it, the promotion ends.
 ///
@@ -180,11 +140,6 @@ pub(crate) async fn continue_promotion(
         Err(PromotionEarlyEnd::Undecided(error)) => progress.end_with_error(error).map(Some),
         Err(PromotionEarlyEnd::PolicyChanged) => Ok(None),
     }
-}
-
-/// For a caller that does not read the policy again.
-fn to_changed_policy_error() -> Error {
-    Error::undecided("the policy has changed").hint("run the same command again")
 }
 
 impl<'a> PromotionRun<'a> {

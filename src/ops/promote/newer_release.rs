@@ -19,7 +19,7 @@ use quorate_verify::policy::plan::newest_release::{
 use quorate_verify::policy::plan::rollback_mark::PlatformImages;
 use quorate_verify::policy::{Approval, ReleaseExpectations, TagSearchScope, Verdict, VerdictPurpose};
 
-use super::{ApprovedImage, PromotionRun};
+use super::run::{ApprovedImage, PromotionRun};
 
 /// The most tags that a message lists.
 const MAX_TAGS_IN_MESSAGE: usize = 100;

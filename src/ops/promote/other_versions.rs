@@ -5,7 +5,7 @@ use quorate_judge::version_tags::{VersionTagReader, VersionTags};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_verify::policy::{ImageUnderCheck, OtherVersion};
 
-use super::PromotionRun;
+use super::run::PromotionRun;
 
 impl PromotionRun<'_> {
     pub(super) fn version_tag_reader(&self) -> VersionTagReader<'_> {

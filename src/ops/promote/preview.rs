@@ -19,9 +19,10 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::AllowedTargets;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 
+use super::PromoteRequest;
 use super::early_tags::Attempt;
+use super::run::{PromotionEarlyEnd, PromotionRun, to_changed_policy_error};
 use super::steps::PlannedPromotion;
-use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun, to_changed_policy_error};
 
 /// The arguments of `promote` that `status` can suggest, and that `publish` uses.
 #[derive(Clone)]

@@ -6,7 +6,7 @@ use quorate_types::error::Error;
 use quorate_verify::policy::requested_quorum::find_higher_quorum_of_verify;
 use quorate_verify::policy::{Approval, ImageEvidence, ImageUnderCheck, ReleaseExpectations, decide};
 
-use super::PromotionRun;
+use super::run::PromotionRun;
 use super::warnings::{EXPIRED_VOTES, RENEWAL_ADVICE};
 
 impl PromotionRun<'_> {

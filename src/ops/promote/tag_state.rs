@@ -17,7 +17,7 @@ use quorate_verify::policy::{Refusal, TagKind};
 
 use super::current_tags::ImageUnderTag;
 use super::newer_release::NewerRelease;
-use super::{ApprovedImage, PromotionRun};
+use super::run::{ApprovedImage, PromotionRun};
 
 /// Pauses between reads of a written tag that still names the old image: 6 s in all.
 const READ_BACK_PAUSES: [Duration; 4] =

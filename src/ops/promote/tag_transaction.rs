@@ -11,8 +11,8 @@ use quorate_system::interrupt::Interrupt;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::checked_release::CheckedRelease;
 
+use super::run::{ApprovedImage, PromotionRun};
 use super::tag_state::{ReadBackAfter, TagWrite, tag_write_interrupted_error};
-use super::{ApprovedImage, PromotionRun};
 
 /// Time to read tags back, and again to restore them. It does not depend on the time that the run has left.
 const READ_BACK_TIMEOUT: Duration = Duration::from_secs(15);

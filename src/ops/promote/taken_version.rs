@@ -7,7 +7,7 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::Verdict;
 use quorate_verify::policy::decision::outlook::QuorumObstacle;
 
-use super::PromotionRun;
+use super::run::PromotionRun;
 use super::unmoved_tags::READ_TIMEOUT;
 
 /// The version tags that a waiting promotion has read last, and the result.

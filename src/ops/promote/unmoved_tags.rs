@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use quorate_types::oci::Tag;
 use quorate_verify::policy::{ImageRule, ReleaseExpectations, TagKind, Verdict};
 
-use super::PromotionRun;
+use super::run::PromotionRun;
 
 /// A refusal is reported without the tags if they take longer to read.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);

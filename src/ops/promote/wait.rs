@@ -20,7 +20,7 @@ use quorate_verify::policy::ImageUnderCheck;
 use tokio::time::Instant;
 
 use super::copy::list_manifests;
-use super::{PromotionEarlyEnd, PromotionRun};
+use super::run::{PromotionEarlyEnd, PromotionRun};
 
 /// The pause between attempts is this fraction of `--wait`, within [`MIN_PAUSE`] and [`MAX_PAUSE`].
 const PAUSES_PER_WAIT: u32 = 40;

@@ -7,8 +7,8 @@ use quorate_system::clock;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::{ReleaseExpectations, decide};
 
+use super::run::{ApprovedImage, PromotionRun};
 use super::tag_state::TagWrite;
-use super::{ApprovedImage, PromotionRun};
 use crate::ops::anchor::{MovingTag, ProtectionGap, UnprotectedTag};
 
 pub(super) const EXPIRED_VOTES: &str = "the votes are older than `verify_max_age`";

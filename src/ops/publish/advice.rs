@@ -14,8 +14,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::policy::decision::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 use quorate_verify::policy::{Verdict, VerdictOutcome, VoteStatus};
 
-use super::PublishRun;
-use super::offer::PendingMove;
+use super::{PendingMove, PublishRun};
 use crate::ops::promote::{BlockedTags, PromotionAdvisor};
 
 const MISSING_VOTES_HINT: &str =

@@ -6,14 +6,7 @@ use quorate_types::error::Error;
 use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 
-use super::PublishRequest;
-
-/// The address of a git repository.
-pub(crate) struct GitSource {
-    pub(crate) url: String,
-    /// The text for messages. An address that a user has typed may contain a login.
-    pub(crate) name: String,
-}
+use super::request::PublishRequest;
 
 impl PublishRequest<'_> {
     pub(super) async fn fetch_git_tags(&self, rules: &[&ImageRule]) -> Result<ForgeTags, Error> {

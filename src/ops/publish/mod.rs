@@ -4,6 +4,7 @@
 //!
 //! | file | job |
 //! |---|---|
+//! | `request` | the inputs |
 //! | `git_tags` | the git tags, on which all sources must agree |
 //! | `release_tags` | the release tags of both repositories, and where they differ |
 //! | `built_images` | the verdicts on the tags of the build repository, and the ceilings that follow from them |
@@ -19,70 +20,27 @@ mod git_tags;
 mod later_votes;
 mod offer;
 mod release_tags;
+mod request;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU32;
 use std::time::Duration;
 
-use quorate_clients::registry::Registry;
-use quorate_report::printed_command::UserOptions;
 use quorate_report::publish::{OfferReport, OfferResult, PublishReport};
-use quorate_system::files;
-use quorate_system::interrupt::Interrupt;
-use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_OFFERED_VERSIONS;
 use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_verify::attestation::NamedTrusts;
-use quorate_verify::policy::Policy;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::plan::offers::{Offers, SkippedTag};
 use quorate_verify::policy::plan::publisher::Publisher;
 use quorate_verify::policy::plan::tag_names::{TagNames, VersionOffer};
 
-pub(crate) use self::git_tags::GitSource;
 use quorate_judge::context::{JudgingContext, VotePurpose};
-use quorate_judge::shared_checks::SharedChecks;
+use quorate_report::promote::PromoteReport;
 
-use self::offer::PendingMove;
 use self::release_tags::ComparedTags;
-use crate::ops::anchor::ReleaseLogKeys;
-use crate::ops::promote::FollowedBranch;
-use crate::ops::record::RecordSigner;
-
-/// The settings of a run.
-pub(crate) struct PublishRequest<'a> {
-    pub(crate) registry: &'a Registry,
-    pub(crate) policy: &'a Policy,
-    pub(crate) trusts: &'a NamedTrusts,
-    /// The branch of a fetched policy.
-    pub(crate) followed_branch: Option<&'a FollowedBranch<'a>>,
-    pub(crate) build: &'a Repository,
-    pub(crate) public: &'a Repository,
-    pub(crate) sources: Vec<GitSource>,
-    /// Whether every version is offered, every release is judged, and later votes are copied.
-    pub(crate) covers_all: bool,
-    pub(crate) dry_run: bool,
-    /// How long a promotion waits for the end of an outage.
-    pub(crate) wait: Duration,
-    /// The time limit for git, and for each step of a promotion.
-    pub(crate) step_timeout: Duration,
-    /// The time limit for a copy, and for reading a whole repository.
-    pub(crate) long_timeout: Duration,
-    pub(crate) user_options: UserOptions,
-    /// The typed command with another value for `--adopt`. `None` if it may contain a secret.
-    pub(crate) format_adopting_command: &'a (dyn Fn(&str) -> Option<String> + Sync),
-    pub(crate) interrupt: &'a Interrupt,
-    pub(crate) messages: &'a (dyn Messages + Sync),
-    // The options that each promotion gets.
-    pub(crate) votes_from: Vec<Repository>,
-    pub(crate) quorum: Option<NonZeroU32>,
-    pub(crate) environment: Option<String>,
-    pub(crate) adopt: Vec<Digest>,
-    pub(crate) no_attachments: bool,
-    pub(crate) record_signer: Option<&'a RecordSigner<'a>>,
-    pub(crate) log_keys: Option<&'a ReleaseLogKeys>,
-}
+use self::request::Snapshot;
+pub(crate) use self::request::{GitSource, PublishRequest};
+use super::promote::PromoteArguments;
 
 /// A run that has read git and the tags of both repositories.
 struct PublishRun<'a> {
@@ -101,12 +59,6 @@ struct PublishRun<'a> {
     other_releases: Vec<Digest>,
     /// The time for which the next promotion waits. One outage that outlasts it ends the waiting of the whole run.
     wait: Option<Duration>,
-}
-
-/// The answers of the registries since the last write.
-struct Snapshot {
-    registry: Registry,
-    checks: SharedChecks,
 }
 
 /// Does one run.
@@ -155,21 +107,6 @@ pub(crate) async fn publish_releases(request: &PublishRequest<'_>) -> Result<Pub
         later_votes,
         is_interrupted: request.interrupt.is_interrupted(),
     })
-}
-
-impl PublishRequest<'_> {
-    fn take_snapshot(&self) -> Snapshot {
-        let registry = self.registry.with_snapshot(files::cache_folder("manifests"));
-        Snapshot { registry, checks: SharedChecks::default() }
-    }
-
-    /// The result of work that only reads. After its first write, a run must notice an interrupt itself.
-    async fn unless_interrupted<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        if self.interrupt.is_interrupted() {
-            return None;
-        }
-        self.interrupt.run_with_grace_period(Duration::ZERO, Box::pin(work)).await
-    }
 }
 
 impl PublishRun<'_> {
@@ -232,4 +169,12 @@ impl PublishRun<'_> {
         let build = (!self.tags.build.listed.is_empty()).then(|| self.request.build.clone());
         self.request.votes_from.iter().cloned().chain(build).collect()
     }
+}
+
+/// The move of a single tag to a release that was published before. Either CI has moved the tag late, or a person has rolled
+/// the public tag back.
+struct PendingMove {
+    tag: Tag,
+    arguments: PromoteArguments,
+    plan: PromoteReport,
 }

@@ -15,7 +15,7 @@ use quorate_verify::policy::plan::tag_names::{TagName, VersionOffer};
 use quorate_verify::policy::requested_quorum::{RequestedQuorum, find_stricter_environment};
 use quorate_verify::policy::{Approval, ReleaseExpectations, VerdictPurpose};
 
-use super::PublishRun;
+use super::{PendingMove, PublishRun};
 use crate::ops::promote::{
     BlockedTags, PromoteArguments, PromoteRequest, PromotionPolicy, preview_promotion,
     promote_under_one_policy,
@@ -29,14 +29,6 @@ enum OfferPlan {
     Skip(OfferSkipCause),
     LeaveToPerson(Box<PendingMove>),
     Refuse(Box<PromoteReport>),
-}
-
-/// The move of a single tag to a release that was published before. Either CI has moved the tag late, or a person has rolled
-/// the public tag back.
-pub(super) struct PendingMove {
-    pub(super) tag: Tag,
-    pub(super) arguments: PromoteArguments,
-    pub(super) plan: PromoteReport,
 }
 
 impl PublishRun<'_> {

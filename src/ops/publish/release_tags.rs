@@ -13,7 +13,7 @@ use quorate_verify::policy::plan::offers::TagRoute;
 use quorate_verify::policy::plan::publisher::TagListing;
 use quorate_verify::policy::plan::tag_names::TagNames;
 
-use super::{PublishRequest, Snapshot};
+use super::request::{PublishRequest, Snapshot};
 
 const MAX_CONCURRENT_TAGS: usize = 64;
 

@@ -12,9 +12,10 @@ use quorate_diagnosis::{
     BuildSources, DriftContext, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers,
 };
 use quorate_judge::image_parts::fetch_required_manifest;
+use quorate_rebuild::build_order::{BuildAttempt, BuildOrder};
 use quorate_rebuild::committed_files::{list_tracked_files, read_committed_file};
 use quorate_rebuild::disk_space::RemovableFiles;
-use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder, BuildRecipe};
+use quorate_rebuild::machine::{BuildMachine, BuildRecipe};
 use quorate_rebuild::mirror::{GitMirror, GitRef};
 use quorate_rebuild::nix::LocationEffect;
 use quorate_rebuild::output::BuildFolder;

@@ -15,16 +15,18 @@ mod reports;
 mod run;
 mod since;
 mod vote;
+mod voter;
+mod working_request;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU8;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 pub(crate) use disk_space::KeptBuilds;
 pub(crate) use installer::Installer;
-pub(crate) use named_image::{FormatRequestCallback, WorkingRequest};
 use quorate_clients::registry::Registry;
 use quorate_rebuild::disk_space::is_nearly_full;
 use quorate_rebuild::is_disk_full;
@@ -39,9 +41,10 @@ use quorate_system::messages::Messages;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::policy::{AgreementLevel, Glob};
-pub(crate) use reports::RegistryFindings;
 pub(crate) use since::TagTimeLimit;
-pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
+pub(crate) use vote::uncounted_vote_error;
+pub(crate) use voter::{SignVoteCallback, VoterSettings};
+pub(crate) use working_request::{FormatRequestCallback, WorkingRequest};
 
 use quorate_judge::context::JudgingContext;
 
@@ -354,4 +357,11 @@ impl RebuildRun<'_> {
     fn stores_votes(&self) -> bool {
         self.sign.is_some() && !self.dry_run
     }
+}
+
+/// What the rounds of this process have found out about the registry, so that a service prints it once.
+#[derive(Default)]
+pub(crate) struct RegistryFindings {
+    is_upload_checked: AtomicBool,
+    is_refused_report_known: AtomicBool,
 }

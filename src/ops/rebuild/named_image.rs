@@ -12,25 +12,13 @@ use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::names::short_ref_name;
 
+use super::working_request::WorkingRequest;
 use super::{RebuildProject, RebuildRun};
 
 /// The fewest digits of a commit in the tag of a candidate, as git abbreviates it.
 const MIN_COMMIT_DIGITS: usize = 7;
 /// The most refs whose image tags are read for a hint.
 const MAX_SEARCHED_REFS: usize = 20;
-
-/// A change of a request after which `rebuild` knows what to build.
-pub(crate) enum WorkingRequest {
-    /// Names the image by the tag of its candidate.
-    Candidate(Reference),
-    /// States the git tag of the image with `--ref`.
-    GitTag(String),
-    /// Names only the repository, and so all its recent candidates.
-    Repository,
-}
-
-/// Formats the user's command for an image with one change. `None` if the command cannot be printed.
-pub(crate) type FormatRequestCallback<'a> = &'a dyn Fn(&Reference, &WorkingRequest) -> Option<String>;
 
 impl RebuildRun<'_> {
     /// The allowed refs of the commit of `image`.

@@ -1,7 +1,7 @@
 //! Tells the project how far each vote has come (invariant 58), and the builder's owner whether the registry takes votes.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use futures_util::stream::{self, StreamExt as _};
 use quorate_rebuild::job::RebuildJob;
@@ -14,13 +14,6 @@ use quorate_types::oci::{Repository, Tag};
 use super::{CheckedTask, RebuildProject, RebuildRun, RebuildTask, new_job_row};
 
 const MAX_CONCURRENT_REPORTS: usize = 8;
-
-/// What the rounds of this process have found out about the registry, so that a service prints it once.
-#[derive(Default)]
-pub(crate) struct RegistryFindings {
-    is_upload_checked: AtomicBool,
-    is_refused_report_known: AtomicBool,
-}
 
 impl RebuildRun<'_> {
     /// Reports the images that get no build. That comes first, because the builds can take hours.

@@ -6,10 +6,11 @@
 //!   has freed itself cause no build.
 //! - If `--build-only` cannot repeat a differing build from an unknown run, it deletes that result.
 
+use quorate_rebuild::build_order::{BuildAttempt, BuildOrder};
 use quorate_rebuild::failure_hint::{has_failed_download, lacks_emulator};
 use quorate_rebuild::job::{RebuildJob, ResultRefScope};
 use quorate_rebuild::job_folder::JobFolder;
-use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
+use quorate_rebuild::machine::BuildMachine;
 use quorate_rebuild::mirror::GitMirror;
 use quorate_rebuild::output::BuildFolder;
 use quorate_rebuild::removal::warn_if_not_removed;

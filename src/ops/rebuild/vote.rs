@@ -1,6 +1,5 @@
 //! Signs the result of a build, with the code of `attest`.
 
-use futures_util::future::LocalBoxFuture;
 use quorate_clients::registry::is_denied;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::mirror::GitMirror;
@@ -9,9 +8,9 @@ use quorate_report::rebuild::{RebuildRow, RebuildStatus};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
-use quorate_types::oci::{Digest, Repository, Slot};
+use quorate_types::oci::Digest;
 use quorate_types::reason::{BuildMismatchCode, Reason};
-use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, PublicKey};
+use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks};
 use quorate_verify::policy::alarms::is_revocation;
 use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 use quorate_verify::policy::own_vote::OwnVoteRejection;
@@ -28,27 +27,6 @@ const OTHER_CONTENT: [&str; 2] =
 
 const OTHER_NAR_HASH_HINT: &str = "let all builders vote for the same output. If the verifiers have `agree = \"image\"`, or a waiver \
     for that vote, review the policy and name your copy with `--policy FILE`";
-
-/// Runs `attest` with a fresh login and identity token.
-pub(crate) type SignVoteCallback<'a> =
-    &'a dyn Fn(VoteRequest) -> LocalBoxFuture<'a, Result<Vec<AttestOutcome>, Error>>;
-
-/// This builder, and the parts of its votes that are equal for all builds.
-pub(crate) struct VoterSettings {
-    pub(crate) name: String,
-    /// `None` for a keyless builder, and in the building half.
-    pub(crate) key: Option<PublicKey>,
-    /// `false` for a signing half without a work list. Its building half does not know the key, and so does not see that
-    /// only another key has voted.
-    pub(crate) can_start_builds: bool,
-    pub(crate) slot: Slot,
-    /// The repository for the votes, if it is not the repository of the image.
-    pub(crate) votes_to: Option<Repository>,
-    /// Replaces the committer time.
-    pub(crate) sequence: Option<u64>,
-    pub(crate) remarks: BuildRemarks,
-    pub(crate) record_dissent: bool,
-}
 
 impl RebuildRun<'_> {
     /// A run without work would not show that the policy has revoked this builder's key.

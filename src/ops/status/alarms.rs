@@ -15,8 +15,8 @@ use quorate_types::reason::Reason;
 use quorate_verify::policy::alarms::{Alarm, AlarmRemedy, CheckedTag, Successor};
 use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
-use super::StatusRun;
 use super::next_step::{ApprovedReleases, format_tag_list, to_verify_command};
+use super::run::StatusRun;
 
 /// A tag with an alarm, and its row.
 type AlarmedTag<'a> = (&'a ReleaseRow, &'a RowTag);

@@ -11,7 +11,7 @@ use quorate_verify::policy::model::tag_role::has_whole_version;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::TagChange;
 
-use super::StatusRun;
+use super::run::StatusRun;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
 /// A version tag that `verify` approves.

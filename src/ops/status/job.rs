@@ -1,16 +1,12 @@
 //! The tasks of the scheduled job. `ScheduledJob::plan` decides them: this file gives it the rows, and words its steps.
 
-use std::num::NonZeroU32;
-
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::{PromoteReport, TagAction};
 use quorate_report::status::{JobTask, ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
 use quorate_report::verdict::describe_refusal;
 use quorate_types::error::Error;
-use quorate_types::oci::{Repository, Tag};
+use quorate_types::oci::Repository;
 use quorate_verify::policy::alarms::RemedyRank;
-use quorate_verify::policy::plan::adoption::AdoptedImage;
-use quorate_verify::policy::plan::forge_tags::ForgeTags;
 use quorate_verify::policy::plan::release_tags::ImageVersions;
 use quorate_verify::policy::plan::scheduled_job::{
     FailureCause, JobRelease, JobReleaseState, JobStep, ScheduledJob, SkipCause,
@@ -18,42 +14,13 @@ use quorate_verify::policy::plan::scheduled_job::{
 use quorate_verify::policy::requested_quorum::RequestedQuorum;
 use quorate_verify::policy::{VerdictOutcome, VerdictPurpose};
 
-use super::StatusRun;
+use super::job_options::{JobOptions, list_candidate_tags};
 use super::next_step::{
     ApprovedReleases, describe_tags_behind, find_tag_to_explain, format_tag_list, to_verify_command,
 };
+use super::run::StatusRun;
 use super::tags::RepositoryTags;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
-
-/// The settings of the scheduled job.
-pub(crate) struct JobOptions {
-    /// `None` takes the candidates of all jobs.
-    pub(crate) prefix: Option<String>,
-    pub(crate) forge_tags: Option<ForgeTags>,
-    /// A publisher follows its build repository instead.
-    pub(crate) leaves_withdrawn_releases: bool,
-    // The options that the job gives `promote`.
-    pub(crate) tags: Vec<Tag>,
-    pub(crate) adopt: Vec<AdoptedImage>,
-    pub(crate) quorum: Option<NonZeroU32>,
-    pub(crate) environment: Option<String>,
-}
-
-impl JobOptions {
-    /// The moving tags of a withdrawn release that this job writes.
-    fn list_tags_to_return(&self, job: &ScheduledJob, withdrawn: &ReleaseRow) -> Vec<Tag> {
-        if !self.leaves_withdrawn_releases || !job.owns(&list_candidate_tags(withdrawn)) {
-            return Vec::new();
-        }
-
-        let moving = withdrawn.release_tags().filter(|tag| !tag.is_version_tag()).map(|tag| &tag.name);
-        moving.filter(|tag| self.tags.is_empty() || self.tags.contains(tag)).cloned().collect()
-    }
-}
-
-fn list_candidate_tags(row: &ReleaseRow) -> Vec<Tag> {
-    row.tags.iter().filter(|tag| tag.kind.is_none()).map(|tag| tag.name.clone()).collect()
-}
 
 /// The job's promotion of one release.
 struct JobPromotion {

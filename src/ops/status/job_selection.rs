@@ -14,8 +14,8 @@ use quorate_verify::policy::plan::release_tags::VersionTagName;
 use quorate_verify::policy::plan::scheduled_job::{FailureCause, JobStep, ScheduledJob, split_candidate_tag};
 use quorate_verify::policy::{ImageRule, TagKind};
 
-use super::StatusRun;
-use super::job::JobOptions;
+use super::job_options::JobOptions;
+use super::run::StatusRun;
 use super::selection::{ImageSelection, has_untagged_version};
 use super::tags::{ListedTag, RepositoryTags, TaggedImage, is_candidate_tag};
 

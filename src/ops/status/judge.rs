@@ -18,8 +18,8 @@ use quorate_verify::policy::model::tag_role::find_whole_version;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VoteStatus};
 
+use super::run::{StatusRun, read_concurrently};
 use super::tags::{ListedTag, TaggedImage};
-use super::{StatusRun, read_concurrently};
 use crate::ops::promote::PromoteArguments;
 
 /// The releases that the tags of an image name.

@@ -17,8 +17,9 @@ use quorate_types::reason::Reason;
 use quorate_verify::release_log::release::ReleaseRecord;
 use serde::Deserialize;
 
+use super::ReadRepository;
+use super::run::{StatusRun, read_concurrently};
 use super::tags::RepositoryTags;
-use super::{ReadRepository, StatusRun, read_concurrently};
 
 /// The most manifests of one release whose attachments are listed at a time.
 const MAX_CONCURRENT_MANIFESTS: usize = 8;

@@ -8,7 +8,8 @@ use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::{ImageRule, TagKind};
 
-use super::{ReadRepository, StatusRun, read_concurrently};
+use super::ReadRepository;
+use super::run::{StatusRun, read_concurrently};
 
 impl StatusRun<'_> {
     pub(super) async fn find_keep_gaps(&self, repositories: &mut [ReadRepository<'_>]) {

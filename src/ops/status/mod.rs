@@ -5,6 +5,7 @@
 //!
 //! | file | job |
 //! |---|---|
+//! | `run`, `job_options` | the settings that all steps share |
 //! | `tags` | lists and resolves the tags |
 //! | `selection` | chooses the images to read |
 //! | `judge`, `plan` | the verdicts of `verify` and the plans of `promote` for one image |
@@ -21,6 +22,7 @@
 mod alarms;
 mod further_versions;
 mod job;
+mod job_options;
 mod job_selection;
 mod judge;
 mod keep;
@@ -29,6 +31,7 @@ mod next_step;
 mod overview;
 mod plan;
 mod public_images;
+mod run;
 mod selection;
 mod state;
 mod tags;
@@ -38,45 +41,29 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::are_pulls_reserved;
 use quorate_clients::registry::tag_writer::is_attachment_tag;
-use quorate_clients::registry::{are_pulls_reserved, is_registry_limit_error};
-use quorate_report::printed_command::UserOptions;
 use quorate_report::status::{ReleaseState, RepositoryStatus};
 use quorate_system::progress;
-use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::plan::past_releases::PastReleases;
 use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
-pub(crate) use self::job::JobOptions;
 use self::judge::ImageReleases;
 pub(crate) use self::public_images::PublicImages;
 pub(crate) use self::state::ends_soon;
 use quorate_judge::context::JudgingContext;
 
+pub(crate) use self::job_options::JobOptions;
+use self::run::MAX_CONCURRENT_IMAGES;
+pub(crate) use self::run::StatusRun;
 use self::tags::{RepositoryTags, TaggedImage};
 use crate::ops::builder_reports::{read_builder_reports, read_reports_on_release};
 use crate::ops::promote::PromotionAdvisor;
 
-/// Enough to read the releases that are shown by default, and some candidates, in one round.
-const MAX_CONCURRENT_IMAGES: usize = 32;
 /// If pulls are scarce, fewer images are read at a time, so that the first ones are complete.
 const EXPECTED_PULLS_PER_IMAGE: usize = 16;
-
-/// The settings of a run of `status`.
-pub(crate) struct StatusRun<'a> {
-    pub(crate) context: JudgingContext<'a>,
-    /// The context with the policy whose effect is previewed.
-    pub(crate) new_context: Option<JudgingContext<'a>>,
-    pub(crate) reads_all: bool,
-    /// The scheduled job whose tasks are planned.
-    pub(crate) job: Option<JobOptions>,
-    /// Whether to list the manifests and tags that a clean-up must keep. This needs further requests.
-    pub(crate) lists_kept_objects: bool,
-    /// The options that a suggested command needs to reach the same registry and the same verdict.
-    pub(crate) user_options: UserOptions,
-}
 
 /// The rows of a repository, and the tags that they were made from.
 struct ReadRepository<'a> {
@@ -250,25 +237,4 @@ impl<'a> StatusRun<'a> {
         let names = rules.flat_map(ImageRule::accepted_names);
         names.chain(self.context.votes_from).filter(|other| *other != repository).collect()
     }
-}
-
-/// Reads many items at a time. `read` gets the number of shares into which it must divide the memory limit. An item that
-/// exceeds its share is read again on its own.
-async fn read_concurrently<'i, T: 'i, R>(
-    items: impl IntoIterator<Item = &'i T>,
-    read: impl AsyncFn(&'i T, usize) -> Result<R, Error>,
-) -> Vec<(&'i T, Result<R, Error>)> {
-    let items = Vec::from_iter(items);
-    let shares = items.len().min(MAX_CONCURRENT_IMAGES);
-    let attempts = items.iter().map(|item| Box::pin(read(item, shares)));
-    let attempts: Vec<_> = stream::iter(attempts).buffered(MAX_CONCURRENT_IMAGES).collect().await;
-
-    let mut results = Vec::new();
-    for (&item, mut result) in items.iter().zip(attempts) {
-        if shares > 1 && result.as_ref().is_err_and(is_registry_limit_error) {
-            result = Box::pin(read(item, 1)).await;
-        }
-        results.push((item, result));
-    }
-    results
 }

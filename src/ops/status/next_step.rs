@@ -16,7 +16,7 @@ use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::decision::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 
-use super::StatusRun;
+use super::run::StatusRun;
 use crate::ops::promote::find_taken_tag;
 
 impl StatusRun<'_> {

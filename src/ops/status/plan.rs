@@ -11,7 +11,7 @@ use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::{Refusal, TagKind, Verdict};
 use quorate_verify::release_log::release::ReleaseRecord;
 
-use super::StatusRun;
+use super::run::StatusRun;
 use crate::ops::anchor::refuse_second_result;
 use crate::ops::promote::{BlockedTags, PromoteArguments, preview_promotion};
 

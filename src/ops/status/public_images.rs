@@ -13,8 +13,8 @@ use quorate_verify::policy::alarms::{
 };
 use quorate_verify::policy::model::version::ReleaseVersion;
 
+use super::run::{MAX_CONCURRENT_IMAGES, StatusRun, read_concurrently};
 use super::tags::{RepositoryTags, TaggedImage};
-use super::{MAX_CONCURRENT_IMAGES, StatusRun, read_concurrently};
 
 /// The images to read in a public repository.
 pub(crate) struct PublicImages<'a> {

@@ -17,8 +17,8 @@ use quorate_verify::policy::alarms::{find_highest_old_version, list_refused_vers
 use quorate_verify::policy::model::names::NameGuess;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
+use super::run::{MAX_CONCURRENT_IMAGES, StatusRun, read_concurrently};
 use super::tags::{ListedTag, RepositoryTags, TaggedImage, is_candidate_tag};
-use super::{MAX_CONCURRENT_IMAGES, StatusRun, read_concurrently};
 
 pub(super) struct ImageSelection {
     /// The images to judge. The most important ones come first, because pulls can run out.

@@ -16,7 +16,7 @@ use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
-use super::StatusRun;
+use super::run::StatusRun;
 
 const MAX_CONCURRENT_TAGS: usize = 128;
 

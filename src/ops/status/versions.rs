@@ -12,8 +12,8 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::VersionTagName;
 use quorate_verify::policy::{ImageRule, Verdict};
 
-use super::StatusRun;
 use super::judge::FoundRelease;
+use super::run::StatusRun;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
 /// A dry run of `promote`, with its arguments.

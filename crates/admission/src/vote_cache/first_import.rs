@@ -3,7 +3,6 @@
 //! The votes that are not imported yet may have a dissent. So a request first imports the entries of its own image
 //! and tag, or waits for the end of the import.
 
-use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
 
 use quorate_system::sync::lock;
@@ -12,17 +11,9 @@ use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
 use tokio::time::{Instant, timeout_at};
 
-use super::{ImageVotes, ReadOutcome, RulesGeneration, VoteCache, is_access_failure};
+use super::{FirstImport, ImageVotes, ReadOutcome, RulesGeneration, VoteCache, is_access_failure};
 use crate::requester::Requester;
 use crate::vote_store::KubernetesVoteStore;
-
-/// The state of a replica until it has all kept votes.
-pub(super) struct FirstImport {
-    store: Option<Arc<KubernetesVoteStore>>,
-    has_other_replicas: bool,
-    /// The images and tags whose entries were imported for requests.
-    imported: Mutex<HashSet<Reference>>,
-}
 
 impl VoteCache {
     pub(crate) fn begin_first_import(

@@ -24,7 +24,7 @@ mod read_turns;
 mod reads;
 mod registry_state;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
@@ -36,18 +36,18 @@ use quorate_system::sync::{lock, lock_for_reading, lock_for_writing};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository};
+use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 
-use self::first_import::FirstImport;
 pub(super) use self::log_cache::LogCacheLimits;
 use self::memory::CacheFreshness;
 pub(super) use self::memory::{CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration};
 pub(super) use self::outage_rule::NameKind;
-use self::read_memory::LargeReads;
 pub(super) use self::registry_state::is_access_failure;
 use self::registry_state::{Outage, RegistryState};
 use super::requester::Requester;
 use super::rules::{AdmissionRules, digest_in};
 use super::vote_folder::VoteFolder;
+use crate::vote_store::KubernetesVoteStore;
 
 /// The time limit for reading one image, or one release log.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(60);
@@ -339,6 +339,20 @@ impl VoteCache {
     pub(super) fn retain_projects(&self, is_present: impl Fn(Option<&str>) -> bool) {
         lock(&self.registry_states).retain(|key, _| is_present(key.project.as_deref()));
     }
+}
+
+/// The state of a replica until it has all kept votes.
+struct FirstImport {
+    store: Option<Arc<KubernetesVoteStore>>,
+    has_other_replicas: bool,
+    /// The images and tags whose entries were imported for requests.
+    imported: Mutex<HashSet<Reference>>,
+}
+
+struct LargeReads {
+    /// Only registries of the policies are read.
+    by_host: Mutex<HashMap<String, Arc<AsyncMutex<()>>>>,
+    all: Semaphore,
 }
 
 #[cfg(test)]

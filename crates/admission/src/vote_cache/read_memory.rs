@@ -8,20 +8,19 @@
 //!
 //! Each project has its own turns for the other reads, so their share shrinks with the number of projects.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
 use futures_util::future::BoxFuture;
 use quorate_clients::registry::Registry;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
-use tokio::sync::{Mutex as AsyncMutex, Semaphore};
+use tokio::sync::Semaphore;
 
-use super::VoteCache;
 use super::follow_up_queue::MAX_FOLLOW_UP_READS;
 use super::memory::ReadOutcome;
 use super::read_turns::{MAX_CONCURRENT_READS, ReadTurn};
+use super::{LargeReads, VoteCache};
 use crate::rules::AdmissionRules;
 
 /// The reads of one project in one registry, which share the limit of `verify`.
@@ -32,12 +31,6 @@ const PROJECTS_WITH_FULL_SHARE: usize = 8;
 const MAX_SHARES: usize = 64;
 /// The large reads of all registries.
 const MAX_LARGE_READS: usize = 8;
-
-pub(super) struct LargeReads {
-    /// Only registries of the policies are read.
-    by_host: Mutex<HashMap<String, Arc<AsyncMutex<()>>>>,
-    all: Semaphore,
-}
 
 impl Default for LargeReads {
     fn default() -> Self {

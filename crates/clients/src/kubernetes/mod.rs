@@ -1,25 +1,25 @@
 //! A small client for the Kubernetes API. Objects are JSON, and callers choose their types.
 
 mod endpoint;
+mod error;
 mod exec_plugin;
 mod kubeconfig;
 mod login;
+mod metadata;
 pub mod pods;
 mod watch;
 pub mod workloads;
 
-use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use endpoint::ApiEndpoint;
-use jiff::Timestamp;
 pub use login::KubernetesLogin;
 use quorate_cluster::event::WarningEvent;
 use quorate_cluster::list_splitter::{ListMetadata, ListSplitter};
 use quorate_types::error::Error;
 use reqwest::{Method, RequestBuilder, Response};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use url::Url;
 pub use watch::{WatchEvent, WatchStream};
@@ -31,6 +31,9 @@ use crate::http::proxy::to_connection_cause;
 use crate::http::retry::{
     Backoff, FailedAttempt, RetryAdvice, RetryPolicy, is_transient_status, parse_retry_after,
 };
+pub use error::KubernetesError;
+use error::KubernetesStatus;
+pub use metadata::ObjectMetadata;
 
 /// The time limit of each request except a watch. The API server has the same limit.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,59 +41,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const WATCH_DURATION: Duration = Duration::from_secs(300);
 /// The most bytes of a response that are in memory at a time.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
-
-/// Why a request to the API server failed.
-#[derive(Debug, thiserror::Error)]
-pub enum KubernetesError {
-    #[error("the API server returned status {status}: {message}")]
-    Refused { status: u16, message: String },
-    #[error("the API server does not answer")]
-    Unreachable(#[source] Box<dyn std::error::Error + Send + Sync>),
-    #[error("the response of the API server is malformed")]
-    Malformed(#[from] serde_json::Error),
-    #[error("the response of the API server is larger than {} MiB", .0 >> 20)]
-    TooLarge(usize),
-    #[error(transparent)]
-    Login(Error),
-}
-
-impl From<reqwest::Error> for KubernetesError {
-    fn from(error: reqwest::Error) -> Self {
-        Self::Unreachable(to_connection_cause(error, None))
-    }
-}
-
-impl KubernetesError {
-    /// The HTTP status, if the API server returned an error.
-    pub fn status(&self) -> Option<u16> {
-        match self {
-            Self::Refused { status, .. } => Some(*status),
-            _ => None,
-        }
-    }
-}
-
-/// The body of an error response.
-#[derive(Default, Deserialize)]
-#[serde(default, expecting = "a `Status` object")]
-struct KubernetesStatus {
-    code: u16,
-    message: String,
-}
-
-/// The fields of `metadata` that identify an object and its version.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase", expecting = "the `metadata` of an object")]
-pub struct ObjectMetadata {
-    pub name: String,
-    /// Empty for a new object.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub resource_version: String,
-    #[serde(skip_serializing)]
-    pub creation_timestamp: Option<Timestamp>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub labels: BTreeMap<String, String>,
-}
 
 /// All objects of one kind, in one namespace or in the whole cluster.
 #[derive(Debug, Clone)]

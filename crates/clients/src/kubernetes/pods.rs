@@ -6,7 +6,8 @@ use quorate_types::error::Error;
 use quorate_types::printed_command::PrintedCommand;
 use serde::de::DeserializeOwned;
 
-use super::{KubernetesClient, KubernetesError, ResourceCollection};
+use super::error::KubernetesError;
+use super::{KubernetesClient, ResourceCollection};
 
 /// The number of Pods in one response, as in `kubectl`.
 const PODS_PER_PAGE: usize = 500;

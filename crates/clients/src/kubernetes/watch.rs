@@ -4,7 +4,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{KubernetesError, KubernetesStatus, ObjectMetadata};
+use super::error::{KubernetesError, KubernetesStatus};
+use super::metadata::ObjectMetadata;
 
 /// The size limit of an event. An object has at most 3 MiB.
 const MAX_EVENT_BYTES: usize = 8 << 20;

@@ -7,7 +7,8 @@ use quorate_cluster::namespaces::CheckedNamespaces;
 use quorate_types::error::Error;
 use serde::Deserialize;
 
-use super::{KubernetesClient, ObjectMetadata, ResourceCollection};
+use super::metadata::ObjectMetadata;
+use super::{KubernetesClient, ResourceCollection};
 
 const WORKLOADS_PER_PAGE: usize = 200;
 const NAMESPACES_PER_PAGE: usize = 500;

@@ -33,6 +33,7 @@
 //!   host, auth, realm, token_scopes        authentication, with logins of `crate::credentials`
 //!   patience, late_content, write_record   how long a busy or late registry is waited for
 //!   queues, concurrency, pull_limit        how many requests run at a time, and Docker Hub's limit on pulls
+//!   own_queues                             a client that waits for no other client
 //!   mirrors                                the mirrors of a cluster and their origins
 //!   silence, request_limit                 when a registry counts as down
 //! ```
@@ -80,7 +81,6 @@ pub use transport::concurrency::MAX_BLOBS_IN_PROGRESS;
 use transport::concurrency::RequestQueue;
 pub use transport::host::Access;
 use transport::host::RegistryHost;
-use transport::queues::OwnQueues;
 pub use transport::request::BodySink;
 pub use transport::silence::{SILENT_AFTER, SilentRegistries};
 pub use votes::bundles::{CollectedBundles, SkippedManifest, UnlistedVotes, VoteSearch};
@@ -92,6 +92,7 @@ pub use votes::tagged_artifacts::AttachmentWrite;
 
 use crate::credentials::Credentials;
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
+use transport::own_queues::OwnQueues;
 
 /// How a run connects to registries.
 #[derive(Debug, Clone)]

@@ -10,7 +10,8 @@
 use quorate_types::nix::{Installable, Installables, SYSTEM_PLACEHOLDER};
 use quorate_types::oci::NixSystem;
 
-use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs};
+use super::build_method::BuildMethod;
+use super::{DerivedSetting, ExistingReleaseJobs};
 use crate::flake_outputs::{find_output_name, find_target, is_named_like_image, split_architecture};
 use crate::{ExistingBuild, FileLine, FlakeImage, FlakeOutputs};
 

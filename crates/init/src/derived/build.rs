@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 
 use quorate_types::oci::Repository;
 
+use super::build_method::BuildMethod;
 use super::old_builds::PushedBuild;
-use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingOption, SettingSource, join_distinct};
+use super::{DerivedSetting, ExistingReleaseJobs, SettingOption, SettingSource, join_distinct};
 use crate::build_script::{BUILD_SCRIPT, find_own_script, run_own_script};
 use crate::flake_outputs::{is_named_like_image, split_architecture};
 use crate::{

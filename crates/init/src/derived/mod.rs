@@ -5,6 +5,7 @@
 
 mod attributes;
 mod build;
+mod build_method;
 mod old_builds;
 mod releases;
 mod setting;
@@ -14,51 +15,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_types::oci::{NixSystem, Platform, Repository};
 
 pub use self::build::{BuildChoice, UnclearBuild, list_flake_builds};
+pub use self::build_method::BuildMethod;
 pub use self::old_builds::SeparatePush;
 pub use self::setting::{DerivedSetting, SettingOption, SettingSource};
-use crate::existing::{CiImageJob, DockerfileBuild, ImagePush, PushedTagKind};
+use crate::existing::{CiImageJob, ImagePush, PushedTagKind};
 use crate::workflow::DEFAULT_SYSTEMS;
 use crate::{
-    ExistingBuild, ExistingCiJobs, FileLine, FlakeOutputs, Forge, ForgeRepository, ImageVariant, OldStep,
-    PushingLineKind,
+    ExistingBuild, ExistingCiJobs, FileLine, Forge, ForgeRepository, ImageVariant, OldStep, PushingLineKind,
 };
 
 /// The most sources or alternatives that a sentence names.
 const MAX_LISTED_ITEMS: usize = 4;
-
-/// How the new jobs build the image.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BuildMethod {
-    Flake(FlakeOutputs),
-    /// A command that leaves the image at `$RESULT`.
-    Command(String),
-    /// A Dockerfile, for which `init` writes the build script.
-    Dockerfile(DockerfileBuild),
-}
-
-impl BuildMethod {
-    pub fn flake_outputs(&self) -> Option<&FlakeOutputs> {
-        if let Self::Flake(outputs) = self { Some(outputs) } else { None }
-    }
-
-    /// The option of `init` that selects this build, and its value.
-    pub fn to_option(&self) -> (SettingOption, String) {
-        match self {
-            Self::Flake(outputs) => (SettingOption::Package, outputs.to_option_value()),
-            Self::Command(command) => (SettingOption::Build, command.clone()),
-            Self::Dockerfile(build) => (SettingOption::Build, build.to_option_value()),
-        }
-    }
-
-    /// The command of the build, or `None` for a flake. `script` is the path of a new build script.
-    pub fn command(&self, script: &str) -> Option<String> {
-        match self {
-            Self::Flake(_) => None,
-            Self::Command(command) => Some(command.clone()),
-            Self::Dockerfile(_) => Some(format!("sh ./{script}")),
-        }
-    }
-}
 
 /// The old jobs that release one image.
 pub struct ExistingReleaseJobs<'a> {

@@ -2,7 +2,8 @@
 
 use quorate_types::oci::Repository;
 
-use super::{BuildMethod, ExistingReleaseJobs, have_same_name, join_distinct};
+use super::build_method::BuildMethod;
+use super::{ExistingReleaseJobs, have_same_name, join_distinct};
 use crate::existing::{CiImageJob, ImagePush, PushedTagKind};
 use crate::flake_outputs::find_target;
 use crate::{ExistingBuild, FileLine, ImageVariant};

@@ -23,7 +23,7 @@ use super::store_choice::StoreChoice;
 use super::store_location::{LocationEffect, find_location_effect, try_mounted_store};
 use super::version::NixVersion;
 use super::{AllowedCaches, NO_FLAKE_HINT};
-use crate::machine::{BuildAttempt, BuildOrder};
+use crate::build_order::{BuildAttempt, BuildOrder};
 use crate::machine_view::MachineView;
 use crate::output::BuildFolder;
 use crate::programs::run_for_text;

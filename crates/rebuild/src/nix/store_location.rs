@@ -12,7 +12,7 @@ use quorate_types::nix::Installable;
 use super::command::use_cache_folder;
 use super::flake_build::{FlakeBuild, PreparedCheckout};
 use super::store::{NixStore, format_store_uri};
-use crate::machine::BuildOrder;
+use crate::build_order::BuildOrder;
 use crate::output::BuildFolder;
 use crate::programs::{run_for_messages, run_for_text};
 use crate::unwritable_path_error;

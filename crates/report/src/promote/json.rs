@@ -9,7 +9,7 @@ use super::{MEDIA_TYPE, PromoteReport, PromotionRecordOutcome, TagRemoval, TagRe
 use crate::anchor::{LoggedReleaseJson, LoggedReleaseReport};
 use crate::attachments::AttachmentJson;
 use crate::builder_report::BuilderReportJson;
-use crate::json::{ErrorJson, json_types, to_json_document, to_optional_string};
+use crate::json::{ErrorJson, json_types, to_json_document, to_json_value, to_optional_string};
 use crate::verify::{VerdictJson, to_verdict_json};
 
 json_types! {
@@ -148,5 +148,24 @@ pub(super) fn to_record_json(record: &PromotionRecordOutcome) -> RecordJson<'_> 
             manifest: attached.manifest,
             location: &attached.location,
         },
+    }
+}
+
+impl PromotionRecordOutcome {
+    /// The record as in JSON and in the journal.
+    pub fn to_json(&self) -> Value {
+        to_json_value(to_record_json(self))
+    }
+
+    /// Problems that did not stop the promotion.
+    pub fn notes(&self) -> &[String] {
+        if let Self::Attached { attached, .. } = self { &attached.notes } else { &[] }
+    }
+}
+
+impl TagReport {
+    /// The tag as in the journal.
+    pub fn to_json(&self) -> Value {
+        to_json_value(to_tag_state_json(self))
     }
 }

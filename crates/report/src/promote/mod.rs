@@ -2,40 +2,33 @@
 
 pub(crate) mod json;
 mod notes;
+mod output;
 mod refusal;
 mod render;
 mod skipped_release;
 mod unapproved_image;
 
-use std::collections::BTreeMap;
-
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_types::printed_command::UserOptions;
+use quorate_types::printed_command::{PrintedCommand, UserOptions};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::Verdict;
+use quorate_verify::policy::decision::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::model::version::{MalformedVersionTag, ReleaseVersion};
+use quorate_verify::policy::plan::adoption::ReleaseSign;
 use quorate_verify::policy::plan::moves::TagMove;
 use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
-use serde_json::Value;
 
 #[cfg(test)]
 pub(crate) use self::json::PromoteJson;
 pub use self::json::render_promote_json;
-use self::json::{to_record_json, to_tag_state_json};
 pub use self::notes::RELEASE_LINE_RULES_HINT;
 pub use self::render::{render_promote_html, render_promote_markdown, render_promote_text};
-pub use self::skipped_release::SkippedRelease;
-pub use self::unapproved_image::UnapprovedImage;
 use crate::anchor::LoggedReleaseReport;
 use crate::attachments::AttachmentResult;
 use crate::attest::AttachedBundleReport;
 use crate::builder_report::BuilderReports;
-use crate::json::to_json_value;
-use crate::render::{RenderReport, StepOutputs};
-use crate::style::TextStyle;
-use crate::verify::verdict_step_outputs;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.promote.v1+json";
@@ -266,18 +259,6 @@ impl TagRemoval {
     }
 }
 
-impl PromotionRecordOutcome {
-    /// The record as in JSON and in the journal.
-    pub fn to_json(&self) -> Value {
-        to_json_value(to_record_json(self))
-    }
-
-    /// Problems that did not stop the promotion.
-    pub fn notes(&self) -> &[String] {
-        if let Self::Attached { attached, .. } = self { &attached.notes } else { &[] }
-    }
-}
-
 impl TagReport {
     /// Whether the move needs `--allow-rollback`.
     fn is_rollback(&self) -> bool {
@@ -312,11 +293,6 @@ impl TagReport {
     /// Whether that image is a release that the request does not name.
     fn moves_to_newer_release(&self) -> bool {
         self.is_passed_to_newer_release && self.is_written()
-    }
-
-    /// The tag as in the journal.
-    pub fn to_json(&self) -> Value {
-        to_json_value(to_tag_state_json(self))
     }
 }
 
@@ -491,49 +467,31 @@ impl PromoteReport {
     }
 }
 
-impl RenderReport for PromoteReport {
-    fn render_text(&self, style: TextStyle) -> String {
-        render_promote_text(self, style)
-    }
+/// An approved release that is newer than the promoted one, and lacks a tag that accepts it.
+#[derive(Debug, Clone)]
+pub struct SkippedRelease {
+    /// The tag under which the release was found.
+    pub tag: Tag,
+    pub digest: Digest,
+    /// The promotion that gives the release its missing tags.
+    pub promotion: PrintedCommand,
+}
 
-    fn render_json(&self) -> Value {
-        render_promote_json(self)
-    }
-
-    fn render_markdown(&self) -> Option<String> {
-        Some(render_promote_markdown(self))
-    }
-
-    fn render_html(&self) -> Option<String> {
-        Some(render_promote_html(self))
-    }
-
-    fn step_outputs(&self) -> StepOutputs {
-        // Later steps of the job only get an image with its tags.
-        let mut outputs = verdict_step_outputs(&self.verdict, self.is_released() && !self.dry_run);
-        outputs.push(("outcome", self.outcome().as_str().to_owned()));
-        outputs.extend(self.is_pending().then(|| ("pending", "true".to_owned())));
-        if self.outcome().is_success() && !self.dry_run {
-            outputs.push(("tags", self.tags_on_release().join("\n")));
-        }
-        outputs
-    }
-
-    fn describe_changes(&self) -> Option<String> {
-        let mut tags_by_image: BTreeMap<Digest, Vec<String>> = BTreeMap::new();
-        for tag in self.tags.iter().filter(|tag| tag.is_written()) {
-            if let Some(image) = tag.after {
-                tags_by_image.entry(image).or_default().push(format!("`{}`", tag.tag));
-            }
-        }
-        if tags_by_image.is_empty() || self.dry_run || !self.outcome().is_success() {
-            return None;
-        }
-
-        let moves = tags_by_image.iter().map(|(image, tags)| {
-            let verb = if tags.len() == 1 { "has" } else { "have" };
-            format!("{} {verb} moved to {image}", tags.join(", "))
-        });
-        Some(moves.collect::<Vec<_>>().join(", and "))
-    }
+/// An unapproved image under a tag.
+#[derive(Debug, Clone)]
+pub struct UnapprovedImage {
+    digest: Digest,
+    images: ReleaseImages,
+    /// The name of the release, if its votes or a version tag show that the image is one.
+    release_name: Option<String>,
+    sign: ReleaseSign,
+    /// The version tag by which `--adopt previous` lets a tag leave the image.
+    previous_version_tag: Option<Tag>,
+    /// Whether the image is only refused under this tag, so that it needs no repair.
+    belongs_to_other_rule: bool,
+    /// Whether the image has its quorum, so that no tag is advised to leave it for an older release.
+    only_lacks_log_entry: bool,
+    /// Why the image is not approved.
+    pub cause: String,
+    repair: Option<String>,
 }

@@ -2,21 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_types::oci::{Digest, Tag};
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::printed_command::PrintedCommand;
 
-use super::{PromoteReport, TagAction, TagReport};
-
-/// An approved release that is newer than the promoted one, and lacks a tag that accepts it.
-#[derive(Debug, Clone)]
-pub struct SkippedRelease {
-    /// The tag under which the release was found.
-    pub tag: Tag,
-    pub digest: Digest,
-    /// The promotion that gives the release its missing tags.
-    pub promotion: PrintedCommand,
-}
+use super::{PromoteReport, SkippedRelease, TagAction, TagReport};
 
 impl TagReport {
     /// Whether the tag stays, because it would otherwise go to a release that the request does not name.

@@ -6,38 +6,19 @@ use quorate_types::hint::Hint;
 use quorate_types::oci::{Digest, Tag};
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
-use quorate_verify::policy::decision::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::plan::CurrentTag;
 use quorate_verify::policy::plan::adoption::{AdoptAdvice, ReleaseSign};
 use quorate_verify::policy::plan::former_release::suggest_repair;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
 use quorate_verify::policy::{Verdict, VoteStatus};
 
-use super::{PromoteReport, TagAction, TagReport};
+use super::{PromoteReport, TagAction, TagReport, UnapprovedImage};
 use crate::status::Remedy;
 use crate::style::format_short_digest;
 use crate::verdict::describe_refusal;
 
 /// The repair for a release whose verdict only shows that votes are missing.
 const VOTE_AGAIN: &str = "have the missing builders vote for it";
-/// An unapproved image under a tag.
-#[derive(Debug, Clone)]
-pub struct UnapprovedImage {
-    digest: Digest,
-    images: ReleaseImages,
-    /// The name of the release, if its votes or a version tag show that the image is one.
-    release_name: Option<String>,
-    sign: ReleaseSign,
-    /// The version tag by which `--adopt previous` lets a tag leave the image.
-    previous_version_tag: Option<Tag>,
-    /// Whether the image is only refused under this tag, so that it needs no repair.
-    belongs_to_other_rule: bool,
-    /// Whether the image has its quorum, so that no tag is advised to leave it for an older release.
-    only_lacks_log_entry: bool,
-    /// Why the image is not approved.
-    pub cause: String,
-    repair: Option<String>,
-}
 
 impl UnapprovedImage {
     /// `None` if the image under the tag is approved, withdrawn or deleted.

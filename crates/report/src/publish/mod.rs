@@ -2,6 +2,7 @@
 
 pub(crate) mod json;
 mod marks;
+mod output;
 mod render;
 
 use std::collections::BTreeMap;
@@ -10,13 +11,11 @@ use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::offers::OfferSkipCause;
-use serde_json::Value;
 
 pub use self::marks::TagMark;
-use crate::RenderReport;
 use crate::promote::{PromoteReport, TagAction};
 use crate::status::{Remedy, RepositoryStatus};
-use crate::style::{TextStyle, format_count, join_with_conjunction};
+use crate::style::{format_count, join_with_conjunction};
 
 /// The media type of `publish`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.publish.v1+json";
@@ -332,23 +331,4 @@ fn name_tags_with_verb(tags: &[&Tag]) -> String {
         names.push(format!("{} more", tags.len() - MAX_LISTED_TAGS));
     }
     format!("{} {}", join_with_conjunction(&names, "and"), if tags.len() == 1 { "is" } else { "are" })
-}
-
-impl RenderReport for PublishReport {
-    fn render_text(&self, style: TextStyle) -> String {
-        render::render_publish_text(self, style)
-    }
-
-    fn render_json(&self) -> Value {
-        json::render_publish_json(self)
-    }
-
-    fn render_markdown(&self) -> Option<String> {
-        Some(render::render_publish_markdown(self))
-    }
-
-    fn describe_changes(&self) -> Option<String> {
-        let written: Vec<_> = self.offers.iter().flat_map(OfferReport::list_written_tags).collect();
-        (!written.is_empty() && !self.dry_run).then(|| format!("{} published", name_tags_with_verb(&written)))
-    }
 }

@@ -7,8 +7,9 @@ use quorate_verify::policy::plan::scheduled_job::{FailureCause, JobStep, SkipCau
 use quorate_verify::policy::{PlatformRow, VoteStatus};
 use serde_json::Value;
 
+use super::remedy::Remedy;
 use super::{
-    ApprovalChange, JobTask, KeepList, LeftOut, MEDIA_TYPE, Promotion, ReleaseRow, Remedy, RepositoryStatus,
+    ApprovalChange, JobTask, KeepList, LeftOut, MEDIA_TYPE, Promotion, ReleaseRow, RepositoryStatus,
     StatusReport,
 };
 use crate::builder_report::BuilderReportJson;

@@ -1,25 +1,22 @@
 //! The report of `status`: the releases and candidates of repositories.
 
 pub(crate) mod json;
+mod output;
+mod remedy;
 mod render;
 mod row;
 mod unjudged;
 
 use jiff::Timestamp;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Reference, Repository};
-use quorate_types::policy_change::remind_of_changed_policy;
-use quorate_verify::policy::alarms::RemedyRank;
-use quorate_verify::policy::decision::withdrawn_images::SafeWithdrawal;
-use serde_json::Value;
+use quorate_types::oci::{Digest, Repository};
 
+pub use self::remedy::Remedy;
 pub use self::row::{
     ApprovalChange, EndingWaiver, JobTask, KeepList, PlannedTag, Promotion, RefusalSummary, ReleaseRow,
     ReleaseState, RowTag,
 };
-use crate::RenderReport;
-use crate::printed_command::{PrintedCommand, UserOptions};
-use crate::style::TextStyle;
+use crate::printed_command::PrintedCommand;
 
 /// The media type of `status`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.status.v1+json";
@@ -67,47 +64,6 @@ pub struct LeftOut {
     pub tags: usize,
     /// Tags that are neither release tags nor candidate tags.
     pub other_tags: usize,
-}
-
-/// A command that is only right under a condition that `status` cannot check.
-#[derive(Clone)]
-pub struct Remedy {
-    pub detail: String,
-    pub command: String,
-    pub rank: RemedyRank,
-}
-
-impl Remedy {
-    pub fn new(detail: String, command: String) -> Self {
-        Self { detail, command, rank: RemedyRank::Usual }
-    }
-
-    /// The remedies for people: the one that most readers need comes last. In JSON, the steps that lose nothing come first.
-    pub fn sort_for_reading(remedies: &[Self]) -> Vec<&Self> {
-        let mut sorted: Vec<_> =
-            remedies.iter().filter(|remedy| remedy.rank != RemedyRank::Needless).collect();
-        sorted.sort_by_key(|remedy| remedy.rank);
-        sorted
-    }
-
-    /// The command for a withdrawal. `lead` states when to withdraw `image`.
-    pub fn withdrawal(
-        lead: &str,
-        withdrawal: SafeWithdrawal,
-        image: &Reference,
-        options: &UserOptions,
-    ) -> Self {
-        let (effect, command) = match withdrawal {
-            SafeWithdrawal::Images => {
-                ("edits the policy", options.format(PrintedCommand::new("policy withdraw", image)))
-            }
-            SafeWithdrawal::Index(index) => (
-                "prints the lines for the policy. They only list the index, so that other releases with its images stay approved",
-                format!(r#"printf '\n[[image.withdrawn]]\nconfigs = ["{index}"]\nreason = "withdrawn"\n'"#),
-            ),
-        };
-        Self::new(remind_of_changed_policy(&format!("{lead}. This command {effect}")), command)
-    }
 }
 
 impl StatusReport {
@@ -175,19 +131,5 @@ impl LeftOut {
         } else {
             self.candidates += 1;
         }
-    }
-}
-
-impl RenderReport for StatusReport {
-    fn render_text(&self, style: TextStyle) -> String {
-        render::render_status_text(self, style)
-    }
-
-    fn render_json(&self) -> Value {
-        json::render_status_json(self)
-    }
-
-    fn render_markdown(&self) -> Option<String> {
-        Some(render::render_status_markdown(self))
     }
 }

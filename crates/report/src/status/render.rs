@@ -10,9 +10,10 @@ use quorate_verify::policy::alarms::{Excuse, RemedyRank, RevokedVotes};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
 
+use super::remedy::Remedy;
 use super::{
-    ApprovalChange, EndingWaiver, JobTask, LeftOut, Promotion, ReleaseRow, ReleaseState, Remedy,
-    RepositoryStatus, RowTag, StatusReport,
+    ApprovalChange, EndingWaiver, JobTask, LeftOut, Promotion, ReleaseRow, ReleaseState, RepositoryStatus,
+    RowTag, StatusReport,
 };
 use crate::document::{ReportTable, TableCell};
 use crate::markdown::{escape_markdown, render_markdown_table};

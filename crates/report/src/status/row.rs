@@ -16,7 +16,7 @@ use quorate_verify::policy::plan::release_tags::ReleaseTags;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
 use quorate_verify::policy::{PlatformRow, Refusal, TagKind, Verdict, VerdictOutcome};
 
-use super::Remedy;
+use super::remedy::Remedy;
 use crate::builder_report::BuilderReports;
 use crate::printed_command::PrintedCommand;
 use crate::promote::TagAction;

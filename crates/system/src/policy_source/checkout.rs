@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_types::error::Error;
 
-use super::to_git_error;
+use super::git_error::to_git_error;
 use crate::ci::find_job_workspace;
 use crate::files;
 use crate::git::{self, GitFailure};

@@ -71,8 +71,13 @@ impl<'a> CommitFiles<'a> {
         Self { name, ..self }
     }
 
-    pub(super) fn with_download(self, fetched: &'a FetchedCommit) -> Self {
-        Self { fetched: Some(fetched), ..self }
+    pub(super) fn in_download(fetched: &'a FetchedCommit) -> Self {
+        Self {
+            checkout: fetched.checkout(),
+            commit: fetched.hash(),
+            name: Some(fetched.name()),
+            fetched: Some(fetched),
+        }
     }
 
     pub fn hash(&self) -> &'a CommitHash {

@@ -6,7 +6,7 @@ use std::path::Path;
 use quorate_types::error::Error;
 
 use super::commit_files::{CommitFile, CommitFiles, PathEnd};
-use super::to_git_error;
+use super::git_error::to_git_error;
 use crate::{files, git};
 
 /// The content of `path` in a checkout of the `named` commit. `None` for a file on the disk that is the same for the checked-out

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use quorate_types::error::Error;
 
 use super::checkout::{CheckoutFolders, read_git_path};
-use super::to_git_error;
+use super::git_error::to_git_error;
 use crate::git::{self, GitFailure, GitRun};
 
 /// The beginning of a symbolic link's entry in `git ls-files --stage`.

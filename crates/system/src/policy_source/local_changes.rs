@@ -8,8 +8,8 @@ use quorate_types::error::Error;
 use quorate_verify::attestation::CommitHash;
 
 use super::commit_files::{CommitFile, CommitFiles, PathEnd};
+use super::git_error::to_git_error;
 use super::named_commit::split_remote_branch;
-use super::to_git_error;
 use crate::{files, git};
 
 /// A change to the policy, or to a file that it names.

@@ -2,9 +2,10 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `checkout` | the folders of the current checkout, and the nearest file in them |
+//! | `checkout`, `git_error` | the folders of the current checkout, and the nearest file in them |
 //! | `named_commit` | the commit that `--policy-ref` names |
 //! | `remote_branch`, `remote_ref`, `remote_settings`, `fetch_error` | the last commit of a remote's branch |
+//! | `later_change` | whether that branch has changed the policy since the fetch |
 //! | `temporary_repository` | a repository without the settings of the checkout |
 //! | `commit_files`, `line_ends` | the files of a commit |
 //! | `committed_policy`, `committed_root` | the policy and the trusted root among these files |
@@ -18,6 +19,8 @@ mod committed_policy;
 mod committed_root;
 mod detour;
 mod fetch_error;
+mod git_error;
+mod later_change;
 mod line_ends;
 mod local_changes;
 mod named_commit;
@@ -48,7 +51,7 @@ use self::commit_files::PathEnd;
 use self::remote_branch::RemoteBranch;
 use self::remote_settings::GitSettings;
 use crate::files::{self, PolicyWithFiles};
-use crate::git::{self, GitFailure};
+use crate::git;
 
 /// The place from which a run reads its policy, the files that the policy names, and the trusted root.
 pub enum PolicySource {
@@ -109,7 +112,7 @@ impl PolicySource {
             Self::Commit(checkout, named) => {
                 Some(CommitFiles::in_checkout(checkout, &named.commit).with_name(named.branch_name()))
             }
-            Self::Remote(fetched) => Some(fetched.files()),
+            Self::Remote(fetched) => Some(CommitFiles::in_download(fetched)),
         }
     }
 
@@ -141,7 +144,9 @@ impl PolicySource {
             Self::Commit(checkout, named) => {
                 (CommitFiles::in_checkout(checkout, &named.commit), named.git_ref.clone())
             }
-            Self::Remote(fetched) => (fetched.files(), Some(format!("refs/remotes/{}", fetched.name()))),
+            Self::Remote(fetched) => {
+                (CommitFiles::in_download(fetched), Some(format!("refs/remotes/{}", fetched.name())))
+            }
         };
         Box::pin(local_changes::list_local_changes(commit, git_ref.as_deref(), paths)).await
     }
@@ -164,9 +169,4 @@ impl PolicySource {
 /// Whether the current folder is in a checkout with the remote `origin`, as far as git can tell.
 pub async fn has_origin() -> bool {
     git::find_origin_url().await.is_ok_and(|url| url.is_some())
-}
-
-/// The error if `git` fails in the checkout.
-fn to_git_error(why: GitFailure) -> Error {
-    Error::undecided("cannot read the checkout for the policy").caused_by(why)
 }

@@ -11,7 +11,7 @@ use quorate_types::printed_command::quote_for_shell;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 
-use super::to_git_error;
+use super::git_error::to_git_error;
 use crate::git::{self, GitFailure};
 
 /// Git prints no shorter hashes.

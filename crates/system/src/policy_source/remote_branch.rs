@@ -17,7 +17,6 @@ use quorate_verify::attestation::CommitHash;
 use tokio::process::Command;
 
 use super::checkout::CheckoutFolders;
-use super::commit_files::CommitFiles;
 use super::fetch_error::{FetchStage, to_fetch_error};
 use super::project_copy::{ProjectCopy, find_project_copy};
 use super::remote_ref::{RefTip, RemoteRef};
@@ -232,10 +231,12 @@ impl FetchedCommit {
         })
     }
 
-    pub(super) fn files(&self) -> CommitFiles<'_> {
-        CommitFiles::in_checkout(&self.source.checkout, &self.commit)
-            .with_name(Some(&self.name))
-            .with_download(self)
+    pub(super) fn checkout(&self) -> &CheckoutFolders {
+        &self.source.checkout
+    }
+
+    pub(super) fn hash(&self) -> &CommitHash {
+        &self.commit
     }
 
     /// The commit that the branch has by now.
@@ -251,24 +252,21 @@ impl FetchedCommit {
         git::list_remote_tags(&source.connection, &source.settings.url, new_request).await
     }
 
-    /// Asks the remote whether the branch has changed a file that was read from this commit.
-    pub async fn has_later_change(&self) -> Result<bool, Error> {
+    /// Asks the remote whether the branch has left the last commit that is known to have the same files.
+    pub(super) async fn has_branch_moved(&self) -> Result<bool, Error> {
         let source = &self.source;
         let attempt = || async { source.list_tip(&source.new_repository()?).await };
         let listed = Box::pin(source.connection.retry_outages(attempt)).await;
-        if source.require_branch(listed, FetchStage::Repeat)?.commit == *lock(&self.last_equal_commit) {
-            return Ok(false);
-        }
+        Ok(source.require_branch(listed, FetchStage::Repeat)?.commit != *lock(&self.last_equal_commit))
+    }
 
-        let later = self.fetch_again().await?;
-        let paths = lock(&self.read_paths).clone();
-        for path in &paths {
-            if self.files().follow_path(path).await? != later.files().follow_path(path).await? {
-                return Ok(true);
-            }
-        }
+    /// Records that `later` has the same files at each path that was read.
+    pub(super) fn record_equal_commit(&self, later: Self) {
         *lock(&self.last_equal_commit) = later.commit;
-        Ok(false)
+    }
+
+    pub(super) fn list_read_paths(&self) -> BTreeSet<PathBuf> {
+        lock(&self.read_paths).clone()
     }
 
     pub(super) fn record_read(&self, path: &Path) {

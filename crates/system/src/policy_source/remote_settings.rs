@@ -13,7 +13,7 @@ use quorate_types::text::to_printable_line;
 use tokio::process::Command;
 
 use super::checkout::CheckoutFolders;
-use super::to_git_error;
+use super::git_error::to_git_error;
 use crate::git;
 
 /// The beginnings of the names that apply to each remote.

@@ -12,7 +12,8 @@ use super::pages::Pagination;
 use super::tag_page_size::{USUAL_PAGE_SIZE, choose_page_size};
 use crate::registry::Registry;
 use crate::registry::error::RegistryError;
-use crate::registry::transport::host::{Access, CheckedTagList, RegistryHost};
+use crate::registry::transport::host::{Access, RegistryHost};
+use crate::registry::transport::queues::CheckedTagList;
 use crate::registry::transport::request::{FollowRedirects, HttpCaches, RegistryRequest};
 use crate::registry::transport::response::Presence;
 

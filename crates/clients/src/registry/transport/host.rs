@@ -8,7 +8,7 @@ use std::time::Instant;
 use quorate_system::sync::lock;
 use quorate_types::auth_challenge::{AuthChallenge, find_read_actions};
 use quorate_types::limits::MAX_BYTES_IN_MEMORY;
-use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::oci::Digest;
 use reqwest::header::{HeaderMap, WWW_AUTHENTICATE};
 use url::Url;
 
@@ -121,13 +121,6 @@ pub(in crate::registry) struct RegistryHost {
 pub(in crate::registry) struct ConfirmedContent(
     pub(in crate::registry) Mutex<HashMap<(String, Digest), Option<Instant>>>,
 );
-
-/// A list of tags that was read to check a 404.
-pub(in crate::registry) struct CheckedTagList {
-    pub(in crate::registry) repository: Repository,
-    pub(in crate::registry) requested_at: Instant,
-    pub(in crate::registry) tags: BTreeSet<Tag>,
-}
 
 impl RegistryHost {
     pub(in crate::registry) fn new(name: &str, http: &HttpClient) -> Result<Self, RegistryError> {

@@ -7,6 +7,7 @@ pub(super) mod error_document;
 pub(super) mod host;
 mod late_content;
 mod mirrors;
+pub(super) mod own_queues;
 mod patience;
 pub(super) mod payload;
 pub(super) mod pull_limit;

@@ -3,15 +3,14 @@
 //! All requests of a command share them. In the webhook, each read has its own, because the wait for another project's request
 //! would look like an outage of the registry (invariant 20).
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Instant;
 
-use quorate_system::sync::lock;
+use quorate_types::oci::{Repository, Tag};
 use tokio::sync::{Mutex as AsyncMutex, Semaphore, SemaphorePermit};
 
 use super::concurrency::RequestQueue;
-use super::host::{CheckedTagList, RegistryHost};
-use crate::registry::{Registry, RegistryError};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -51,28 +50,9 @@ impl HostQueues {
     }
 }
 
-/// The queues of one client, by the name of their registry.
-#[derive(Default)]
-pub(in crate::registry) struct OwnQueues(Mutex<HashMap<String, Arc<HostQueues>>>);
-
-impl Registry {
-    /// A client whose requests wait for no request of another client. The caller must limit how many such clients run.
-    #[must_use]
-    pub fn with_own_queues(&self) -> Self {
-        Self { own_queues: Some(Arc::default()), ..self.clone() }
-    }
-
-    pub(in crate::registry) fn queues_for(&self, host: &RegistryHost) -> Arc<HostQueues> {
-        let Some(own) = &self.own_queues else { return host.shared_queues.clone() };
-        let create = || HostQueues::for_memory_limit(self.memory.max_bytes());
-        lock(&own.0).entry(host.name.clone()).or_insert_with(create).clone()
-    }
-
-    /// Without shared queues, only the limit of each client bounds the memory. So a larger body is not received at all.
-    pub(super) fn check_body_fits(&self, length: u64) -> Result<(), RegistryError> {
-        if self.own_queues.is_some() && length > self.memory.max_bytes() {
-            return self.memory.add(length);
-        }
-        Ok(())
-    }
+/// A list of tags that was read to check a 404.
+pub(in crate::registry) struct CheckedTagList {
+    pub(in crate::registry) repository: Repository,
+    pub(in crate::registry) requested_at: Instant,
+    pub(in crate::registry) tags: BTreeSet<Tag>,
 }

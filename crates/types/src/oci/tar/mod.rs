@@ -3,9 +3,12 @@
 //! Container runtimes unpack layers with Go's `archive/tar`, so this reader finds the entries that Go finds. It also accepts
 //! some archives that Go refuses, and does not expand sparse files. [`TarReader::finish_exactly`] refuses both.
 
+mod error;
 mod header;
 mod pax;
 
+pub use error::TarError;
+use error::{CUT_SHORT, INVALID_NUMBER, NO_SIZE, SPARSE_FILE};
 use header::{HeaderBlock, HeaderFormat, parse_text_field};
 use pax::{MALFORMED_PAX_HEADER, PaxFields, split_pax_record};
 
@@ -27,32 +30,6 @@ const FOLDER: u8 = b'5';
 const FIFO: u8 = b'6';
 const CONTIGUOUS_FILE: u8 = b'7';
 const GNU_SPARSE_FILE: u8 = b'S';
-
-const CUT_SHORT: TarError = TarError::invalid("it is cut short");
-const NO_SIZE: TarError = TarError::invalid("a header has no size");
-const INVALID_NUMBER: TarError = TarError::invalid("a header has an invalid number");
-const SPARSE_FILE: TarError = TarError::unsupported("a sparse file");
-
-/// The error for a file that is not a valid tar archive.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{problem}: {detail}")]
-pub struct TarError {
-    problem: &'static str,
-    detail: &'static str,
-}
-
-impl TarError {
-    const fn invalid(detail: &'static str) -> Self {
-        Self { problem: "not a tar archive", detail }
-    }
-
-    const fn unsupported(detail: &'static str) -> Self {
-        Self {
-            problem: "a runtime may unpack other files, because the tar archive has an unusual part",
-            detail,
-        }
-    }
-}
 
 /// An entry of an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The records of a pax header, which replace fields of the next entry.
 
+use super::error::{SPARSE_FILE, TarError};
 use super::header::parse_text_field;
-use super::{SPARSE_FILE, TarError};
 
 pub(super) const MALFORMED_PAX_HEADER: TarError = TarError::invalid("a pax header is malformed");
 

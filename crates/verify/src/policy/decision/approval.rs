@@ -10,11 +10,13 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use super::release::{Release, ReleasePosition};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
-use crate::policy::model::names::{NameGuess, is_final_version_tag};
+use crate::policy::model::names::NameGuess;
 use crate::policy::model::tag::{
     ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule, derive_version_tags,
 };
-use crate::policy::model::version::{GitTagTemplate, MalformedVersionTag, ReleaseVersion};
+use crate::policy::model::version::{
+    GitTagTemplate, MalformedVersionTag, ReleaseVersion, is_final_version_tag,
+};
 
 /// Permission to move the tags of the policy to one digest. Only [`decide`](crate::policy::decide()) creates it.
 ///

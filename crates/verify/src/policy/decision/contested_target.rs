@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Decision;
+use super::result::Decision;
 use super::verdict::Verdict;
 use crate::policy::question::ReleaseExpectations;
 use crate::unread_votes::is_pending;

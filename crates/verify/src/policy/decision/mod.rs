@@ -8,6 +8,7 @@ mod contested_target;
 pub(crate) mod distinct_builders;
 pub mod ended_disputes;
 pub mod image_under_check;
+mod input;
 mod min_sequence;
 pub mod new_dissent;
 pub mod other_nar_hash;
@@ -21,6 +22,7 @@ pub(crate) mod release;
 mod release_names;
 pub(crate) mod release_votes;
 pub mod repairs;
+mod result;
 mod selection;
 mod stated_facts;
 pub(crate) mod tally;
@@ -39,6 +41,7 @@ use self::collected_votes::{AwaitedVotes, CollectedVotes, RowInput};
 use self::commits::{judge_commits, list_other_dissents};
 use self::contested_target::settle_contested_target;
 use self::image_under_check::{ImageUnderCheck, PlatformImage};
+pub use self::input::DecisionInput;
 use self::min_sequence::apply_min_sequence;
 use self::outlook_finder::OutlookFinder;
 use self::ownership::limit_to_tagged_versions;
@@ -46,7 +49,8 @@ use self::platforms::PlatformRules;
 use self::refusal::Refusal;
 use self::release::Release;
 use self::repairs::RepairFinder;
-use self::selection::{AwaitedVersion, ReleaseSelector, Selection};
+use self::result::Decision;
+use self::selection::{ReleaseSelector, Selection};
 use self::stated_facts::{
     ReleaseFinder, find_unparsed_git_tag, group_refs_by_version, main_git_ref, select_refs,
 };
@@ -88,16 +92,6 @@ pub fn decide(
         .verdict
 }
 
-/// The arguments of [`decide`].
-#[derive(Clone, Copy)]
-pub struct DecisionInput<'a> {
-    pub policy: &'a Policy,
-    pub candidate: &'a ImageUnderCheck,
-    pub evidence: &'a ImageEvidence,
-    pub now: Timestamp,
-    pub expected: &'a ReleaseExpectations,
-}
-
 /// Requirements in addition to those of the policy and the caller.
 #[derive(Clone, Copy, Default)]
 pub(super) struct ExtraRequirements<'a> {
@@ -107,12 +101,6 @@ pub(super) struct ExtraRequirements<'a> {
     pub awaited: Option<AwaitedVotes<'a>>,
     /// The release that an earlier decision has selected.
     pub group: Option<&'a VoteGroup>,
-}
-
-/// A verdict, and the version that a promotion must still wait for.
-pub(super) struct Decision {
-    pub verdict: Verdict,
-    pub awaited: Option<AwaitedVersion>,
 }
 
 impl DecisionInput<'_> {

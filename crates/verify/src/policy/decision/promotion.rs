@@ -1,12 +1,14 @@
 //! The verdict for a promotion: which environment applies, and whether the version of the release has all its votes.
 
+use super::ExtraRequirements;
 use super::collected_votes::AwaitedVotes;
+use super::input::DecisionInput;
 pub use super::release_names::{
     find_other_version_in_candidate_tag, parse_commit_in_candidate_tag, parse_version_in_candidate_tag,
 };
+use super::result::Decision;
 use super::verdict::Verdict;
 use super::vote::VoteGroup;
-use super::{Decision, DecisionInput, ExtraRequirements};
 pub use crate::policy::question::CommitHints;
 use crate::policy::question::VerdictPurpose;
 

@@ -12,9 +12,9 @@ use super::refusal::Refusal;
 use super::tally::GroupOutcome;
 use super::vote::VoteGroup;
 use crate::policy::model::git_refs::advise_on_short_refs;
-use crate::policy::model::names::{fits_version_tag, is_final_version_tag};
+use crate::policy::model::names::fits_version_tag;
 use crate::policy::model::tag::{Glob, ReleaseOrder, TagKind, TagMismatch, TagRule, find_tag_rule};
-use crate::policy::model::version::ReleaseVersion;
+use crate::policy::model::version::{ReleaseVersion, is_final_version_tag};
 
 /// One commit of an image, as its votes describe it.
 #[derive(Debug, Clone)]

@@ -7,6 +7,7 @@ use quorate_types::reason::Reason;
 use serde_json::Value;
 
 use super::image_under_check::{PlatformImage, is_buildkit_attestation};
+use super::verdict::PolicyRepair;
 use super::vote::VoteGroup;
 use crate::policy::model::ImageRule;
 use crate::policy::model::names::fits_version_tag;
@@ -15,15 +16,6 @@ use crate::policy::model::tag_role::{TagRole, find_tag_role};
 use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
 use crate::policy::question::CommitHints;
 use crate::policy::{DecisionInput, Policy, Verdict, VerdictOutcome, Waiver};
-
-/// A change of the policy that would remove a cause of a refusal.
-#[derive(Debug, Clone)]
-pub struct PolicyRepair {
-    /// When the change is right, and where its lines belong.
-    pub advice: String,
-    /// Each line sets one field, and replaces the line that has this field now.
-    pub lines: Vec<String>,
-}
 
 /// An image, and the verdict of one rule on it.
 pub(super) struct RepairFinder<'a> {

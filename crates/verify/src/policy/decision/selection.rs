@@ -137,7 +137,7 @@ impl<'a> ReleaseSelector<'a> {
 
         let mut names: Vec<_> = by_option.into_iter().chain(by_source).chain(by_tags).collect();
         if names.is_empty()
-            && let Some(version) = versions::parse_version_of_job(rule, hints)
+            && let Some(version) = parse_version_of_job(rule, hints)
         {
             names.extend(ReleaseName::of_stated_version(&version, releases));
         }
@@ -498,4 +498,9 @@ impl<'a> ReleaseSelector<'a> {
     fn is_promotion(&self) -> bool {
         matches!(self.expected.purpose, VerdictPurpose::Promote(_))
     }
+}
+
+/// The version that the git ref of a job has for the image of this rule.
+fn parse_version_of_job(rule: &ImageRule, hints: &CommitHints) -> Option<ReleaseVersion> {
+    rule.parse_version_of_ref(hints.git_ref.as_deref()?)
 }

@@ -8,7 +8,6 @@ use quorate_types::reason::Reason;
 pub use super::approval::Approval;
 use super::outlook::{QuorumObstacle, VoteOutlook};
 use super::refusal::Refusal;
-use super::repairs::PolicyRepair;
 pub use super::tally::VoteStatus;
 use super::vote::VoteGroup;
 use super::withdrawn_images::ReleaseImages;
@@ -265,4 +264,13 @@ pub(super) struct RuleMatchScore {
     is_not_refused: bool,
     /// Added up over all platforms.
     agreeing_operators: usize,
+}
+
+/// A change of the policy that would remove a cause of a refusal.
+#[derive(Debug, Clone)]
+pub struct PolicyRepair {
+    /// When the change is right, and where its lines belong.
+    pub advice: String,
+    /// Each line sets one field, and replaces the line that has this field now.
+    pub lines: Vec<String>,
 }

@@ -14,7 +14,6 @@ use crate::attestation::{BuildContent, CommitHash};
 use crate::policy::model::builder::IndependenceDomains;
 use crate::policy::model::git_refs::matches_ref;
 use crate::policy::model::tag::{ReleaseOrder, RequiredQuorum, TagKind, TagRule, find_tag_rule};
-use crate::policy::model::tag_role::{TagRole, find_tag_role};
 use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
 use crate::policy::question::VerdictPurpose;
 
@@ -215,11 +214,6 @@ impl ImageRule {
         self.tag_rules.iter().filter_map(derive).collect()
     }
 
-    /// How `tag` may move, if checks compare it with the release that it points to.
-    pub(crate) fn find_checked_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
-        find_tag_role(tag, &[self]).kind_in_checks()
-    }
-
     /// The position of a release among those that `tag` takes, given its record in a release log. `None` if
     /// the tag does not take the release, or never moves.
     pub fn release_order_for(
@@ -274,23 +268,6 @@ impl ImageRule {
     /// Whether a vote may name this sequence.
     pub(crate) fn allows_sequence(&self, sequence: u64) -> bool {
         sequence >= self.min_sequence
-    }
-
-    /// The version in the name of an immutable `tag`, as far as it has one, and the version in a git ref.
-    pub fn tag_and_ref_versions(
-        &self,
-        tag: &Tag,
-        git_ref: Option<&str>,
-    ) -> Option<(ReleaseVersion, Option<ReleaseVersion>)> {
-        let in_tag = match find_tag_role(tag, &[self]) {
-            TagRole::Version => ReleaseVersion::from_tag(tag),
-            _ => self
-                .find_tag_rule(tag)
-                .filter(|rule| rule.kind == TagKind::Immutable)?
-                .parse_version_in_tag(tag),
-        };
-        let stated = git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref));
-        Some((in_tag?, stated))
     }
 
     /// The quorum that `purpose` requires. For several tags it is the strictest one. A tag without a rule

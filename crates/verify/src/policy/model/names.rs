@@ -23,14 +23,6 @@ pub fn is_version_tag(tag: &Tag) -> bool {
     TagPattern::Version.matches(tag.as_str(), false) && !is_commit_hash(first_word)
 }
 
-/// Whether a tag is a final version of three or more numbers, such as `2.0.7` or `v2.0.7`.
-pub(crate) fn is_final_version_tag(tag: &Tag) -> bool {
-    // Nightly builds have tags such as `2026-03-16`.
-    ReleaseVersion::from_tag(tag).is_some_and(|version| {
-        !version.is_prerelease() && !version.is_release_line() && !version.is_dashed_date()
-    })
-}
-
 /// Whether a tag that begins like a version may name a commit with these versions, if the policy has no tag rules.
 ///
 /// The tag must name one of the versions or its line, with an optional `v` and suffix. Commit hashes, dates and build

@@ -9,8 +9,7 @@ use quorate_types::oci::Tag;
 use semver::VersionReq;
 
 use super::git_refs::matches_ref;
-use super::names::is_final_version_tag;
-use super::version::{GitTagTemplate, ReleaseVersion, TagTemplate};
+use super::version::{GitTagTemplate, ReleaseVersion, TagTemplate, is_final_version_tag};
 
 /// Sorts the releases that a tag may name: by version, then by sequence.
 pub type ReleaseOrder = (Option<ReleaseVersion>, u64);

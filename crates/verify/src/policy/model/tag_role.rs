@@ -6,9 +6,9 @@ use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{NixSystem, Repository, Tag};
 
 use super::ImageRule;
-use super::names::{NameGuess, is_final_version_tag, is_version_tag};
+use super::names::{NameGuess, is_version_tag};
 use super::tag::{TagKind, TagRule};
-use super::version::{ReleaseVersion, TagTemplate};
+use super::version::{ReleaseVersion, TagTemplate, is_final_version_tag};
 
 /// What a tag is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +32,30 @@ impl TagRole {
             Self::Version => Some(TagKind::Immutable),
             Self::Candidate => None,
         }
+    }
+}
+
+impl ImageRule {
+    /// How `tag` may move, if checks compare it with the release that it points to.
+    pub(crate) fn find_checked_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
+        find_tag_role(tag, &[self]).kind_in_checks()
+    }
+
+    /// The version in the name of an immutable `tag`, as far as it has one, and the version in a git ref.
+    pub fn tag_and_ref_versions(
+        &self,
+        tag: &Tag,
+        git_ref: Option<&str>,
+    ) -> Option<(ReleaseVersion, Option<ReleaseVersion>)> {
+        let in_tag = match find_tag_role(tag, &[self]) {
+            TagRole::Version => ReleaseVersion::from_tag(tag),
+            _ => self
+                .find_tag_rule(tag)
+                .filter(|rule| rule.kind == TagKind::Immutable)?
+                .parse_version_in_tag(tag),
+        };
+        let stated = git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref));
+        Some((in_tag?, stated))
     }
 }
 

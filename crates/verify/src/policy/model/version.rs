@@ -310,6 +310,14 @@ pub(super) fn find_end_of_numbers(name: &str) -> usize {
     name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len())
 }
 
+/// Whether a tag is a final version of three or more numbers, such as `2.0.7` or `v2.0.7`.
+pub(crate) fn is_final_version_tag(tag: &Tag) -> bool {
+    // Nightly builds have tags such as `2026-03-16`.
+    ReleaseVersion::from_tag(tag).is_some_and(|version| {
+        !version.is_prerelease() && !version.is_release_line() && !version.is_dashed_date()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

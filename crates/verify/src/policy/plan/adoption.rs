@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use quorate_types::oci::Digest;
 
-use super::CurrentTag;
+use super::current_tag::CurrentTag;
 use super::moves::CurrentTagTarget;
 use super::release_tags::{ReleaseTags, TagChange, TagForm};
 

@@ -10,6 +10,7 @@ pub mod adoption;
 pub mod candidate_search;
 pub mod ceilings;
 pub(crate) mod compared_release;
+mod current_tag;
 pub mod forge_tags;
 pub mod former_release;
 pub mod moves;
@@ -31,6 +32,7 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use self::adoption::AdoptedImage;
+pub use self::current_tag::CurrentTag;
 use self::moves::{CurrentTagTarget, ExpectedTagTarget, MoveAllowances, TagMove};
 use self::rollback_mark::MarkState;
 use super::decision::approval::{Approval, TagSearchScope};
@@ -59,34 +61,6 @@ pub enum AllowedTargets {
     NewerReleasesToo,
     /// An earlier plan has chosen the release, and has not seen a newer one (invariant 44).
     OnlyPromotedRelease,
-}
-
-/// A tag before the promotion.
-#[derive(Debug, Clone)]
-pub struct CurrentTag {
-    pub tag: Tag,
-    pub kind: TagKind,
-    pub target: CurrentTagTarget,
-    /// A tag with a higher version that names the same unapproved image. Such an image may have lost its votes.
-    pub higher_version_tag: Option<Tag>,
-    /// With [`AdoptedImage::Previous`]: the tag of the previous version, if it points to the same image without votes.
-    pub previous_version_tag: Option<Tag>,
-    /// Whether a rollback keeps this tag away from the promoted release.
-    pub mark: MarkState,
-}
-
-impl CurrentTag {
-    /// A tag whose image has not been compared with any version tag.
-    pub fn new(tag: Tag, kind: TagKind, target: CurrentTagTarget) -> Self {
-        Self {
-            tag,
-            kind,
-            target,
-            higher_version_tag: None,
-            previous_version_tag: None,
-            mark: MarkState::Unmarked,
-        }
-    }
 }
 
 /// The result of the search for a newer release than the promoted one.

@@ -6,11 +6,11 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use super::adoption::AdoptedImage;
+use super::current_tag::CurrentTag;
 use super::moves::{CurrentTagTarget, TagMove};
 use super::newest_release::SearchRequest;
 use super::{
-    CurrentTag, NewerReleaseResult, TagMoveOptions, TagPlan, TagStep, list_needed_searches,
-    plan_step_by_rules, plan_tags,
+    NewerReleaseResult, TagMoveOptions, TagPlan, TagStep, list_needed_searches, plan_step_by_rules, plan_tags,
 };
 use crate::policy::decision::approval::Approval;
 use crate::policy::decision::refusal::Refusal;

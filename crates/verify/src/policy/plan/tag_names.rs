@@ -13,12 +13,11 @@ use super::forge_tags::{ForgeTags, TaggedVersions};
 use crate::attestation::CommitHash;
 use crate::policy::model::ImageRule;
 use crate::policy::model::names::{
-    NameGuess, is_commit_hash, is_final_version_tag, is_named_by_hash, list_commit_words, reads_as_commit,
-    reads_as_version,
+    NameGuess, is_commit_hash, is_named_by_hash, list_commit_words, reads_as_commit, reads_as_version,
 };
 use crate::policy::model::tag::{TagKind, TagRule};
 use crate::policy::model::tag_role::{TagRole, find_tag_role, restore_capitals};
-use crate::policy::model::version::ReleaseVersion;
+use crate::policy::model::version::{ReleaseVersion, is_final_version_tag};
 
 /// Reads the names of tags.
 pub struct TagNames<'a> {

@@ -11,11 +11,11 @@ use quorate_types::oci::Tag;
 use super::samples::{SampleImage, sample_policy};
 use super::vectors::sample_commit;
 use crate::policy::model::names::{
-    NameGuess, fits_version_tag, is_final_version_tag, is_version_tag, list_versions_in_candidate_tag,
-    list_versions_in_tag, suggest_rule_name,
+    NameGuess, fits_version_tag, is_version_tag, list_versions_in_candidate_tag, list_versions_in_tag,
+    suggest_rule_name,
 };
 use crate::policy::model::tag_role::{find_tag_role, has_whole_version, is_tag_named_after};
-use crate::policy::model::version::ReleaseVersion;
+use crate::policy::model::version::{ReleaseVersion, is_final_version_tag};
 use crate::policy::plan::release_tags::VersionTagName;
 use crate::policy::plan::tag_names::{TagName, TagNames};
 use crate::policy::{Policy, ReleaseExpectations, TagSearchScope};

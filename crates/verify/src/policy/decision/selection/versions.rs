@@ -9,17 +9,10 @@
 //! A tag that accepts none of the tagged versions uses the other versions too. If an image is approved as 1.5.0-rc.1
 //! and as 1.5.0, and only the tag `1.5.0-rc.1` exists, it counts as 1.5.0 under `latest`.
 
-use super::ReleaseSelector;
+use super::{ReleaseSelector, parse_version_of_job};
 use crate::policy::decision::release::Release;
 use crate::policy::decision::release_names::{ReleaseName, parse_version_in_candidate_tag};
-use crate::policy::model::ImageRule;
 use crate::policy::model::version::ReleaseVersion;
-use crate::policy::question::CommitHints;
-
-/// The version that the git ref of a job has for the image of this rule.
-pub(super) fn parse_version_of_job(rule: &ImageRule, hints: &CommitHints) -> Option<ReleaseVersion> {
-    rule.parse_version_of_ref(hints.git_ref.as_deref()?)
-}
 
 impl ReleaseSelector<'_> {
     /// The versions of a release that count for the request. Empty if all of them count.
