@@ -195,10 +195,10 @@ impl PublishArgs {
             names.extend(names.is_empty().then_some(public));
             let names: Vec<_> = names.into_iter().chain([build]).map(|name| format!("\"{name}\"")).collect();
             return Err(Error::invalid_request(format!("`{build}` is not in the `names` of `{public}`"))
-                .hint_policy_change(&format!(
-                    "check the name, or add it to that `[[image]]`:\nnames = [{}]",
-                    names.join(", ")
-                )));
+                .hint_policy_lines(
+                    "check the name, or add it to that `[[image]]`",
+                    &format!("names = [{}]", names.join(", ")),
+                ));
         }
         Ok(())
     }

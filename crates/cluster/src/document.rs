@@ -1,18 +1,17 @@
 //! Documents of Kubernetes, YAML or JSON: the parts that decide which images run.
 
+use std::cell::Cell;
 use std::ops::Range;
 use std::rc::Rc;
 
 use serde::Deserialize;
-use serde::de::{self, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use crate::json_shape::JsonShape;
 use crate::object_fields::{Field, FieldValue, is_kept_in_files};
 
 /// The most objects in one text, and the most image references, including repetitions.
 pub(super) const MAX_OBJECTS_OR_IMAGES: usize = 300_000;
-/// The error with which the JSON parser stops in a list that [`has_too_many_objects`].
-pub(super) const TOO_MANY_OBJECTS: &str = "a list with too many objects";
 
 /// A part of a document.
 #[derive(Debug, Clone, Default)]
@@ -98,69 +97,99 @@ pub(super) fn contains_key(entries: &MapEntries, key: &str) -> bool {
     entries.iter().any(|(known, _)| known == key)
 }
 
+/// A JSON document, or the place where its reader has stopped at a list that [`has_too_many_objects`].
+pub(super) enum JsonDocument {
+    Complete(DocumentNode),
+    TooManyObjects,
+}
+
+impl<'de> Deserialize<'de> for JsonDocument {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let is_over_limit = &Cell::new(false);
+        let reader = NodeReader { is_over_limit };
+        match reader.deserialize(deserializer) {
+            Err(_) if is_over_limit.get() => Ok(Self::TooManyObjects),
+            result => result.map(Self::Complete),
+        }
+    }
+}
+
 impl<'de> Deserialize<'de> for DocumentNode {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct DocumentNodeVisitor;
+        NodeReader { is_over_limit: &Cell::new(false) }.deserialize(deserializer)
+    }
+}
 
-        impl<'de> Visitor<'de> for DocumentNodeVisitor {
-            type Value = DocumentNode;
+#[derive(Clone, Copy)]
+struct NodeReader<'a> {
+    /// Whether a list has stopped the reader. An error of `serde` only has a text.
+    is_over_limit: &'a Cell<bool>,
+}
 
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("JSON")
-            }
+impl<'de> DeserializeSeed<'de> for NodeReader<'_> {
+    type Value = DocumentNode;
 
-            fn visit_unit<E>(self) -> Result<DocumentNode, E> {
-                Ok(DocumentNode::Null)
-            }
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<DocumentNode, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
 
-            fn visit_bool<E>(self, value: bool) -> Result<DocumentNode, E> {
-                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
-            }
+impl<'de> Visitor<'de> for NodeReader<'_> {
+    type Value = DocumentNode;
 
-            fn visit_i64<E>(self, value: i64) -> Result<DocumentNode, E> {
-                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
-            }
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("JSON")
+    }
 
-            fn visit_u64<E>(self, value: u64) -> Result<DocumentNode, E> {
-                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
-            }
+    fn visit_unit<E>(self) -> Result<DocumentNode, E> {
+        Ok(DocumentNode::Null)
+    }
 
-            fn visit_f64<E>(self, value: f64) -> Result<DocumentNode, E> {
-                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
-            }
+    fn visit_bool<E>(self, value: bool) -> Result<DocumentNode, E> {
+        Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
+    }
 
-            fn visit_str<E>(self, value: &str) -> Result<DocumentNode, E> {
-                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_owned(), span: None }))
-            }
+    fn visit_i64<E>(self, value: i64) -> Result<DocumentNode, E> {
+        Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
+    }
 
-            fn visit_seq<A: SeqAccess<'de>>(self, mut members: A) -> Result<DocumentNode, A::Error> {
-                let mut list = Vec::new();
-                while let Some(node) = members.next_element()? {
-                    list.push(Rc::new(node));
-                    if has_too_many_objects(&list) {
-                        return Err(de::Error::custom(TOO_MANY_OBJECTS));
-                    }
-                }
-                Ok(DocumentNode::List(list))
-            }
+    fn visit_u64<E>(self, value: u64) -> Result<DocumentNode, E> {
+        Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
+    }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<DocumentNode, A::Error> {
-                let mut entries = Vec::new();
-                while let Some(key) = members.next_key::<String>()? {
-                    if is_kept_in_files(&key) {
-                        if contains_key(&entries, &key) {
-                            return Err(de::Error::custom("a key that appears twice"));
-                        }
-                        entries.push((key, Rc::new(members.next_value()?)));
-                    } else {
-                        members.next_value::<IgnoredAny>()?;
-                    }
-                }
-                Ok(DocumentNode::Map(entries))
+    fn visit_f64<E>(self, value: f64) -> Result<DocumentNode, E> {
+        Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
+    }
+
+    fn visit_str<E>(self, value: &str) -> Result<DocumentNode, E> {
+        Ok(DocumentNode::Scalar(ScalarNode { text: value.to_owned(), span: None }))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut members: A) -> Result<DocumentNode, A::Error> {
+        let mut list = Vec::new();
+        while let Some(node) = members.next_element_seed(self)? {
+            list.push(Rc::new(node));
+            if has_too_many_objects(&list) {
+                self.is_over_limit.set(true);
+                return Err(de::Error::custom("a list with too many objects"));
             }
         }
+        Ok(DocumentNode::List(list))
+    }
 
-        deserializer.deserialize_any(DocumentNodeVisitor)
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<DocumentNode, A::Error> {
+        let mut entries = Vec::new();
+        while let Some(key) = members.next_key::<String>()? {
+            if is_kept_in_files(&key) {
+                if contains_key(&entries, &key) {
+                    return Err(de::Error::custom("a key that appears twice"));
+                }
+                entries.push((key, Rc::new(members.next_value_seed(self)?)));
+            } else {
+                members.next_value::<IgnoredAny>()?;
+            }
+        }
+        Ok(DocumentNode::Map(entries))
     }
 }
 

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use quorate_types::oci::{Digest, Reference, TagOrDigest};
 
 pub use crate::document::KubernetesObjectError;
-use crate::document::{DocumentError, DocumentNode, MAX_OBJECTS_OR_IMAGES, TOO_MANY_OBJECTS};
+use crate::document::{DocumentError, DocumentNode, JsonDocument, MAX_OBJECTS_OR_IMAGES};
 use crate::json_with_comments::{JsonAndComments, find_comment_in_json, split_json_and_comments};
 use crate::name::{ImageNameError, expand_image_name};
 use crate::object_fields::Field;
@@ -203,12 +203,10 @@ fn collect_from_json(text: &str) -> Result<Option<WorkloadCollector>, Kubernetes
     }
 
     let mut collector = WorkloadCollector::default();
-    for document in serde_json::Deserializer::from_str(text).into_iter::<DocumentNode>() {
+    for document in serde_json::Deserializer::from_str(text).into_iter::<JsonDocument>() {
         match document {
-            Ok(document) => collector.add_document(&Rc::new(document))?,
-            Err(error) if error.to_string().starts_with(TOO_MANY_OBJECTS) => {
-                return Err(KubernetesObjectError::TooMany);
-            }
+            Ok(JsonDocument::Complete(document)) => collector.add_document(&Rc::new(document))?,
+            Ok(JsonDocument::TooManyObjects) => return Err(KubernetesObjectError::TooMany),
             Err(_) => return Ok(None),
         }
     }

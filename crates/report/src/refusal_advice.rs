@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_types::oci::Digest;
+use quorate_types::policy_change::PolicyHint;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::{PlatformRow, Verdict, VerdictOutcome, VoteStatus};
@@ -13,6 +14,15 @@ use crate::missing_votes::{has_revoked_vote, has_vote_to_fix, list_helpers};
 macro_rules! votes_elsewhere_advice {
     () => {
         "If the votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`"
+    };
+}
+
+macro_rules! ignore_nar_hashes {
+    (advice) => {
+        "the images are equal. To ignore narHashes, set this in `[[image]]`"
+    };
+    (line) => {
+        "agree = \"image\""
     };
 }
 
@@ -119,6 +129,16 @@ impl RefusalAdvice {
         )
     }
 
+    /// [`Self::text`], with its lines to copy apart from the advice.
+    pub(crate) fn to_policy_hint(self) -> PolicyHint {
+        match self {
+            Self::IgnoreNarHashes => {
+                PolicyHint::new(ignore_nar_hashes!(advice)).with_lines(ignore_nar_hashes!(line))
+            }
+            _ => PolicyHint::new(self.text()),
+        }
+    }
+
     pub(crate) fn text(self) -> &'static str {
         match self {
             Self::FixRefusal(reason) => reason.map_or("", Reason::hint),
@@ -130,10 +150,7 @@ impl RefusalAdvice {
                 "find the cause before you trust either build. If the dissent is a mistake, add a waiver \
                  (`[[waive]]`) to the policy"
             }
-            Self::IgnoreNarHashes => {
-                "the images are equal. To ignore narHashes, set this in `[[image]]`:\n\
-                 agree = \"image\""
-            }
+            Self::IgnoreNarHashes => concat!(ignore_nar_hashes!(advice), ":\n", ignore_nar_hashes!(line)),
             Self::CheckClock => {
                 "a vote is later than the clock of this machine: check the clock, then try again"
             }

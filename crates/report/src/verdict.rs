@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
-use quorate_types::policy_change::remind_of_changed_policy;
+use quorate_types::policy_change::PolicyHint;
 use quorate_types::reason::Reason;
 pub use quorate_types::reason::VerdictNoteCode;
 use quorate_types::text::to_printable_line;
@@ -200,7 +200,7 @@ pub(crate) fn advise_maintainers(verdict: &Verdict) -> Option<String> {
         // The repairs follow the hint, and have the reminder.
         _ if !verdict.repairs.is_empty() => advice.text().to_owned(),
         RefusalAdvice::FixRefusal(Some(reason)) => reason.to_refusal_hint(),
-        _ if advice.changes_policy() => remind_of_changed_policy(advice.text()),
+        _ if advice.changes_policy() => advice.to_policy_hint().format_with_reminder(),
         _ => advice.text().to_owned(),
     })
 }
@@ -217,7 +217,7 @@ pub(crate) fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &
     let repairs = if verdict.repairs.is_empty() {
         String::new()
     } else {
-        remind_of_changed_policy(&describe_repairs(&verdict.repairs))
+        advise_on_repairs(&verdict.repairs).format_with_reminder()
     };
     let error = Error::refusal(message);
     let Some((purpose, command)) = suggest_command(verdict, source) else {
@@ -282,6 +282,23 @@ pub fn describe_repairs(repairs: &[PolicyRepair]) -> String {
         text.extend(lines.iter().cloned());
     }
     text.join("\n")
+}
+
+/// [`describe_repairs`] as a hint. Its advice ends before the first line to copy.
+pub(crate) fn advise_on_repairs(repairs: &[PolicyRepair]) -> PolicyHint {
+    let mut advice = Vec::new();
+    let mut lines = Vec::new();
+    for repair in repairs {
+        if lines.is_empty() {
+            advice.push(repair.advice.as_str());
+            lines.clone_from(&repair.lines);
+        } else {
+            lines.push(describe_repairs(std::slice::from_ref(repair)));
+        }
+    }
+
+    let hint = PolicyHint::new(advice.join("\n"));
+    if lines.is_empty() { hint } else { hint.with_lines(lines.join("\n")) }
 }
 
 /// Why a release is not approved, and the next step; `None` if it is approved.

@@ -11,6 +11,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::{NamedTrusts, Signer};
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::alarms::is_revocation;
+use quorate_verify::policy::decision::vote::advise_on_unknown_signer;
 use quorate_verify::policy::own_vote::{OwnVoteCheck, OwnVoteRejection};
 
 pub(super) const SOURCE_URI_ADVICE: &str =
@@ -88,6 +89,9 @@ fn add_advice(rejection: &OwnVoteRejection, vote: &SignedVoteReport, check: &Own
             "The policy has an `epoch` in the future, and counts no vote from before that time"
         }
         Reason::BeforeEpoch | Reason::TooOld => "`--again` signs a new vote",
+        Reason::SignerUnknown if check.policy.find_builder(vote.attestation.signer()).is_none() => {
+            return advise_on_unknown_signer(vote.attestation.signer()).format_with_reminder();
+        }
         Reason::SignerUnknown => return remind_of_changed_policy(detail),
         _ if is_revocation(*reason) => {
             return format!("{detail}\nAttest again with a new key or identity, once the policy lists it");

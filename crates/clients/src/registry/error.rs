@@ -19,19 +19,10 @@ use crate::http::tls::{
 };
 use crate::http::{ClientSetupError, TLS_SETUP_HINT};
 
-pub(super) const LEADS_TO_ANOTHER_HOST: &str = "it leads to another host";
-pub(super) const UPLOAD_HOST_IS_UNREACHABLE: &str =
-    "the registry sends uploads there, and the server cannot be reached";
-
 /// Traefik ends a request after 60 seconds by default. It then closes the connection, or returns 499 or 504
 /// (<https://github.com/traefik/traefik/issues/11377>).
 const SLOW_UPLOAD_HINT: &str = "if only large layers fail, raise the time limit of the proxy in front of the registry \
     (Traefik: `respondingTimeouts.readTimeout`); otherwise try again later";
-/// The start of `lookup` in [`RegistryError::Denied`], if the request had a login that no token service has rejected.
-pub(super) const SENT_WITH_LOGIN: &str = "sent with ";
-/// The `lookup` in [`RegistryError::Denied`], if there is a login, but the registry has sent no challenge.
-pub(super) const LOGIN_NOT_REQUESTED: &str =
-    "sent without credentials, because the registry did not request a login";
 /// Harbor has one status for three rules.
 const BLOCKED_IMAGE_HINT: &str = "the registry blocks this image. Keep candidates in a project that blocks no images, and \
     copy releases from there. For a release:\n\
@@ -49,7 +40,6 @@ const KEPT_END_CHARS: usize = 200;
 /// A request as shown in errors and logs. It has no query, which may contain a signature or an upload state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestLine {
-    /// The HTTP method.
     pub method: Box<str>,
     /// The URL without user, password, query and fragment.
     pub url: Box<str>,
@@ -96,7 +86,6 @@ impl fmt::Display for RequestLine {
 /// short line, without control characters and secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ErrorResponse {
-    /// The HTTP status.
     pub status: u16,
     /// The code and message.
     pub text: Box<str>,
@@ -145,11 +134,55 @@ impl fmt::Display for ErrorResponse {
     }
 }
 
+/// Which credentials a denied request had, or why it had none. It contains no secret.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum LoginUse {
+    #[error("sent without credentials, because none are configured")]
+    NotConfigured,
+    /// The search for a login has failed with this problem.
+    #[error("sent without credentials: {0}")]
+    Unavailable(Box<str>),
+    /// There is a login, but the registry has sent no challenge.
+    #[error("sent without credentials, because the registry did not request a login")]
+    NotRequested,
+    /// The request had the login with this description, and no token service has rejected it.
+    #[error("sent with {0}")]
+    Sent(Box<str>),
+    /// The token service has rejected the login with this description.
+    #[error("these credentials were rejected; sent with {0}")]
+    Rejected(Box<str>),
+}
+
+/// Why a redirect, a link or the address of an upload is not followed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum RedirectProblem {
+    #[error("it leads to another host")]
+    OtherHost,
+    #[error("it is the fourth redirect")]
+    TooManyRedirects,
+    #[error("a registry may not redirect to an internal address")]
+    InternalAddress,
+    #[error("it is not a web address")]
+    NotWebAddress,
+    #[error("it leaves https")]
+    LeavesHttps,
+    #[error("it contains a user or password")]
+    ContainsLogin,
+    #[error("this request follows no redirects")]
+    Unexpected,
+    #[error("the next page of a list must belong to the same list")]
+    OtherList,
+    #[error("the registry sends uploads there, and that leaves https")]
+    UploadLeavesHttps,
+    #[error("the registry sends uploads there, and the server cannot be reached")]
+    UnreachableUploadHost,
+}
+
 /// Why a request to a registry failed.
 ///
 /// No variant means that something is absent. Functions return `Ok(None)` for that, and only if a registry has
 /// answered.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum RegistryError {
     /// The client could not be created, because of the CA file or the TLS roots.
     #[error("cannot prepare for TLS: {0}")]
@@ -157,24 +190,19 @@ pub enum RegistryError {
     /// There was no connection, or it broke, in every attempt.
     #[error("{request_line}: no answer after {attempts} attempt(s)")]
     Unreachable {
-        /// The request.
         request_line: RequestLine,
-        /// The number of attempts.
         attempts: u32,
         /// The TLS problem, if it is known.
         tls: Option<TlsProblem>,
-        /// The error of the connection.
         #[source]
-        source: Box<dyn StdError + Send + Sync>,
+        source: Arc<dyn StdError + Send + Sync>,
     },
     /// A server returned 404, and it is not a working registry.
     #[error("{request_line}: no registry answers at {server}: it returns {reply}, and `/v2/` does not work")]
     NoRegistry {
-        /// The request.
         request_line: RequestLine,
         /// The scheme and host of the server. After a redirect, they differ from the request.
         server: String,
-        /// The last response.
         reply: ErrorResponse,
     },
     /// The registry lists a tag, but returns 404 for it.
@@ -186,29 +214,23 @@ pub enum RegistryError {
     /// A request, or the whole run, took longer than its limit.
     #[error("{request_line}: {}", if *.whole_run { "no complete answer in time" } else { "no complete answer within the time limit of a request" })]
     Timeout {
-        /// The request.
         request_line: RequestLine,
         /// Whether the time limit of the whole run was reached.
         whole_run: bool,
     },
     /// The registry returned 401, or a 403 that is not a rate limit.
-    #[error("{request_line}: {} denied access: {reply}{}", .request_line.describe_server(), .lookup.as_deref().map_or_default(|l| format!("; {l}")))]
+    #[error("{request_line}: {} denied access: {reply}{}", .request_line.describe_server(), .login.as_ref().map_or_default(|login| format!("; {login}")))]
     Denied {
-        /// The request.
         request_line: RequestLine,
-        /// The response.
         reply: ErrorResponse,
-        /// Which credentials were used, or why there were none. It contains no secret.
-        lookup: Option<String>,
+        /// `None` if the server is not the registry or its token service, and so gets no login.
+        login: Option<LoginUse>,
     },
     /// The registry reported a rate limit, and a longer wait was not possible.
     #[error("{request_line}: too many requests: {reply}, {attempts} attempt(s){}", .retry_after.map_or_default(|d| format!(", retry after {} s", d.as_secs())))]
     Throttled {
-        /// The request.
         request_line: RequestLine,
-        /// The last response.
         reply: ErrorResponse,
-        /// The number of attempts.
         attempts: u32,
         /// The value of the `Retry-After` header.
         retry_after: Option<Duration>,
@@ -218,48 +240,27 @@ pub enum RegistryError {
     PullsReserved { host: String },
     /// The registry returned 408 or 5xx in every attempt.
     #[error("{request_line}: {} failed: {reply}, {attempts} attempt(s)", .request_line.describe_server())]
-    Server {
-        /// The request.
-        request_line: RequestLine,
-        /// The last response.
-        reply: ErrorResponse,
-        /// The number of attempts.
-        attempts: u32,
-    },
+    Server { request_line: RequestLine, reply: ErrorResponse, attempts: u32 },
     /// The registry returned a status that the specification does not allow for this request.
     #[error("{request_line}: {} refused the request: {reply}", .request_line.describe_server())]
-    Refused {
-        /// The request.
-        request_line: RequestLine,
-        /// The response.
-        reply: ErrorResponse,
-    },
+    Refused { request_line: RequestLine, reply: ErrorResponse },
     /// The response does not follow the specification.
     #[error("{request_line}: malformed answer: {problem}")]
-    Malformed {
-        /// The request.
-        request_line: RequestLine,
-        /// The problem.
-        problem: String,
-    },
+    Malformed { request_line: RequestLine, problem: String },
     /// The content has another digest.
     #[error("{request_line}: expected {expected}, the answer is {found}")]
     DigestMismatch {
-        /// The request.
         request_line: RequestLine,
         /// The requested digest, or the digest that the registry returned.
         expected: Digest,
-        /// The digest of the content.
         found: Digest,
     },
     /// The digest is right, but the size differs from the descriptor.
     #[error("{request_line}: expected {expected} bytes, the content has {found}")]
     SizeMismatch {
-        /// The request.
         request_line: RequestLine,
         /// The descriptor's `size`.
         expected: u64,
-        /// The size of the content.
         found: u64,
     },
     /// The content is larger than its limit.
@@ -275,25 +276,20 @@ pub enum RegistryError {
     TooMany {
         /// The kind of items.
         what: String,
-        /// The limit.
         limit: usize,
     },
     /// A redirect or link was refused.
     #[error("{request_line}: a redirect to {to} is not followed: {problem}")]
     Redirect {
-        /// The request.
         request_line: RequestLine,
         /// The scheme and host of the target.
         to: String,
-        /// The reason for the refusal.
-        problem: &'static str,
+        problem: RedirectProblem,
     },
     /// No credentials may be sent to the token service, or they could not be used.
     #[error("credentials for {host}: {problem}")]
     Credentials {
-        /// The registry.
         host: String,
-        /// The reason.
         problem: String,
         /// The host of a token service that was not trusted.
         realm: Option<String>,
@@ -370,68 +366,6 @@ impl RegistryError {
         self.is_bad_content() || self.is_blocked_read()
     }
 
-    /// The same error for another caller.
-    pub(super) fn duplicate(&self) -> Self {
-        match self {
-            Self::Setup(problem) => Self::Setup(problem.clone()),
-            Self::Unreachable { request_line, attempts, tls, source } => {
-                let source = duplicate_connection_cause(&**source);
-                Self::Unreachable {
-                    request_line: request_line.clone(),
-                    attempts: *attempts,
-                    tls: *tls,
-                    source,
-                }
-            }
-            Self::NoRegistry { request_line, server, reply } => Self::NoRegistry {
-                request_line: request_line.clone(),
-                server: server.clone(),
-                reply: reply.clone(),
-            },
-            Self::UnreadableTag { tag } => Self::UnreadableTag { tag: tag.clone() },
-            Self::Timeout { request_line, whole_run } => {
-                Self::Timeout { request_line: request_line.clone(), whole_run: *whole_run }
-            }
-            Self::Denied { request_line, reply, lookup } => Self::Denied {
-                request_line: request_line.clone(),
-                reply: reply.clone(),
-                lookup: lookup.clone(),
-            },
-            &Self::Throttled { ref request_line, ref reply, attempts, retry_after } => Self::Throttled {
-                request_line: request_line.clone(),
-                reply: reply.clone(),
-                attempts,
-                retry_after,
-            },
-            Self::PullsReserved { host } => Self::PullsReserved { host: host.clone() },
-            Self::Server { request_line, reply, attempts } => {
-                Self::Server { request_line: request_line.clone(), reply: reply.clone(), attempts: *attempts }
-            }
-            Self::Refused { request_line, reply } => {
-                Self::Refused { request_line: request_line.clone(), reply: reply.clone() }
-            }
-            Self::Malformed { request_line, problem } => {
-                Self::Malformed { request_line: request_line.clone(), problem: problem.clone() }
-            }
-            Self::DigestMismatch { request_line, expected, found } => Self::DigestMismatch {
-                request_line: request_line.clone(),
-                expected: *expected,
-                found: *found,
-            },
-            Self::SizeMismatch { request_line, expected, found } => {
-                Self::SizeMismatch { request_line: request_line.clone(), expected: *expected, found: *found }
-            }
-            Self::TooLarge { what, limit } => Self::TooLarge { what: what.clone(), limit: *limit },
-            Self::TooMany { what, limit } => Self::TooMany { what: what.clone(), limit: *limit },
-            Self::Redirect { request_line, to, problem } => {
-                Self::Redirect { request_line: request_line.clone(), to: to.clone(), problem }
-            }
-            Self::Credentials { host, problem, realm } => {
-                Self::Credentials { host: host.clone(), problem: problem.clone(), realm: realm.clone() }
-            }
-        }
-    }
-
     /// Whether the registry does not implement the request.
     pub fn is_unsupported(&self) -> bool {
         matches!(self, Self::Refused { reply, .. } | Self::Server { reply, .. } if matches!(reply.status, 405 | 501))
@@ -489,7 +423,7 @@ impl RegistryError {
         let url: &str = match self {
             Self::Unreachable { source, .. } => return source.downcast_ref().cloned(),
             Self::Timeout { request_line, .. } => request_line.last_url(),
-            Self::Redirect { to, problem: UPLOAD_HOST_IS_UNREACHABLE, .. } => to,
+            Self::Redirect { to, problem: RedirectProblem::UnreachableUploadHost, .. } => to,
             // Without TLS, a proxy answers instead of the registry.
             Self::Denied { request_line, reply, .. }
             | Self::Refused { request_line, reply }
@@ -530,8 +464,6 @@ impl RegistryError {
     }
 
     fn hint_for_registry(&self) -> String {
-        let had_login =
-            matches!(self, Self::Denied { lookup: Some(login), .. } if login.starts_with(SENT_WITH_LOGIN));
         match self {
             Self::Unreachable { request_line, tls: None, .. }
             | Self::Refused { request_line, reply: ErrorResponse { status: 499, .. } }
@@ -564,17 +496,17 @@ impl RegistryError {
                 "allow the action in the message in the IAM policy of this login".to_owned()
             }
             Self::Denied { reply, .. } if !reply.is_about_login() => STATED_CAUSE_HINT.to_owned(),
-            Self::Denied { lookup: Some(login), .. } if login == LOGIN_NOT_REQUESTED => {
+            Self::Denied { login: Some(LoginUse::NotRequested), .. } => {
                 "if this request needs a login, the registry or its proxy must answer it with 401 and `WWW-Authenticate`: contact the operator of the registry".to_owned()
             }
             Self::Denied { request_line, .. } if request_line.host.contains(".dkr.ecr.") => {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", request_line.host)
             }
-            Self::Denied { request_line, .. } if had_login && request_line.url.contains("/referrers/sha256:") => {
+            Self::Denied { request_line, login: Some(LoginUse::Sent(_)), .. } if request_line.url.contains("/referrers/sha256:") => {
                 format!("the login must be allowed to list referrers: if it can pull the image, ask the operator of the registry; otherwise: docker login {}", request_line.host)
             }
             // Harbor and Quay also deny access to a repository that does not exist.
-            Self::Denied { request_line, .. } if had_login => {
+            Self::Denied { request_line, login: Some(LoginUse::Sent(_)), .. } => {
                 format!("check that the repository exists, and that this login may use it; for another login: docker login {}", request_line.host)
             }
             Self::Denied { request_line, .. } => format!("docker login {}", request_line.host),
@@ -616,7 +548,7 @@ impl RegistryError {
             Self::TooLarge { .. } => "check the size of the manifest or blob in the registry".to_owned(),
             Self::TooMany { .. } => "a client may be flooding the repository".to_owned(),
             // For example, `lscr.io` is another name for images on ghcr.io.
-            Self::Redirect { request_line, to, problem: LEADS_TO_ANOTHER_HOST } => {
+            Self::Redirect { request_line, to, problem: RedirectProblem::OtherHost } => {
                 let there = to.split_once("://").map_or(to.as_str(), |(_, there)| there);
                 format!("if the images are there, write `{there}` instead of `{}`", request_line.host)
             }
@@ -624,16 +556,6 @@ impl RegistryError {
             Self::Refused { .. } | Self::Redirect { .. } => "contact the operator of the registry".to_owned(),
         }
     }
-}
-
-/// A copy of the cause of a failed connection. Except for a proxy, it only keeps the text.
-fn duplicate_connection_cause(first: &(dyn StdError + 'static)) -> Box<dyn StdError + Send + Sync> {
-    if let Some(proxy) = first.downcast_ref::<UsedProxy>() {
-        return Box::new(proxy.clone());
-    }
-
-    let causes = std::iter::successors(Some(first), |&cause| cause.source());
-    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ").into()
 }
 
 /// Prepares text from a server for display: one short line without control or direction characters.

@@ -66,7 +66,7 @@ pub(crate) use distribution::presence::ManifestHead;
 pub use distribution::referrers::Referrers;
 pub use distribution::tag_requests::SeenTag;
 pub use distribution::tags::UntagResult;
-pub use error::{ErrorResponse, RegistryError, RequestLine};
+pub use error::{ErrorResponse, LoginUse, RedirectProblem, RegistryError, RequestLine};
 use memory_budget::MemoryBudget;
 use quorate_cluster::mirror::RegistryMirrors;
 use quorate_system::sync::lock;

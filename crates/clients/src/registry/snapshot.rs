@@ -280,7 +280,7 @@ impl RegistrySnapshot {
     ) -> Result<V, RegistryError> {
         let host = repository.host();
         let ask = async {
-            let rate_limit = lock(&self.lasting_rate_limits).get(host).map(RegistryError::duplicate);
+            let rate_limit = lock(&self.lasting_rate_limits).get(host).cloned();
             let result = match rate_limit {
                 Some(error) => Err(error),
                 None => Box::pin(request()).await,
@@ -292,14 +292,14 @@ impl RegistrySnapshot {
                     error @ (RegistryError::TooMany { .. }
                     | RegistryError::Timeout { whole_run: true, .. }
                     | RegistryError::PullsReserved { .. }),
-                ) => return Err(error.duplicate()),
+                ) => return Err(error.clone()),
                 Err(error @ RegistryError::Throttled { .. }) => {
-                    lock(&self.lasting_rate_limits).insert(host.to_owned(), error.duplicate());
+                    lock(&self.lasting_rate_limits).insert(host.to_owned(), error.clone());
                 }
                 _ => {}
             }
             Ok(result.map_err(Box::new))
         };
-        answer.get_or_try_init(|| ask).await?.as_ref().cloned().map_err(|error| error.duplicate())
+        answer.get_or_try_init(|| ask).await?.as_ref().cloned().map_err(|error| RegistryError::clone(error))
     }
 }

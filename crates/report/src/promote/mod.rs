@@ -23,7 +23,6 @@ use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagCha
 #[cfg(test)]
 pub(crate) use self::json::PromoteJson;
 pub use self::json::render_promote_json;
-pub use self::notes::RELEASE_LINE_RULES_HINT;
 pub use self::render::{render_promote_html, render_promote_markdown, render_promote_text};
 use crate::anchor::LoggedReleaseReport;
 use crate::attachments::AttachmentResult;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_types::oci::Tag;
-use quorate_types::policy_change::remind_of_changed_policy;
+use quorate_types::policy_change::PolicyHint;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
@@ -14,10 +14,11 @@ use super::{PromoteReport, PromotionOutcome, RollbackMarks, TagAction, TagRemova
 use crate::attachments;
 use crate::style::format_count;
 
+/// The advice that precedes [`RELEASE_LINE_RULES`].
+pub(super) const RELEASE_LINE_ADVICE: &str = "without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, \
+     add these rules (`image.tag`) to the `[[image]]` table of the policy";
 /// The tag rules for a policy in which `1.4` and `1` follow the newest release.
-pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, \
-     add these rules (`image.tag`) to the `[[image]]` table of the policy:\n\
-     tag = [\n  \
+pub(super) const RELEASE_LINE_RULES: &str = "tag = [\n  \
        { name = \"{version}\", rule = \"immutable\" },\n  \
        { name = \"{major}.{minor}\", rule = \"newest\" },\n  \
        { name = \"{major}\", rule = \"newest\" },\n  \
@@ -67,9 +68,9 @@ impl PromoteReport {
         let own_version = approval.version().map(ToString::to_string);
         let mut lines = moved.iter().filter(|tag| Some(tag.as_str()) != own_version.as_deref());
         if let Some(tag) = lines.find(|tag| approval.is_frozen_line_tag(tag)) {
-            notes.push(remind_of_changed_policy(&format!(
-                "`{tag}` will always name this release: {RELEASE_LINE_RULES_HINT}"
-            )));
+            let hint =
+                PolicyHint::new(format!("`{tag}` will always name this release: {RELEASE_LINE_ADVICE}"));
+            notes.push(hint.with_lines(RELEASE_LINE_RULES).format_with_reminder());
         }
 
         let newest = moved.iter().find(|tag| approval.permitted_tag_kind(tag) == Some(TagKind::Newest));

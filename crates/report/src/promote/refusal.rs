@@ -2,13 +2,14 @@
 
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
-use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::{Policy, VerdictOutcome};
 
-use super::{PromoteReport, RELEASE_LINE_RULES_HINT, TagReport};
+use super::notes::{RELEASE_LINE_ADVICE, RELEASE_LINE_RULES};
+use super::{PromoteReport, TagReport};
 use crate::printed_command::PrintedCommand;
-use crate::verdict::{describe_repairs, refusal_reason_and_hint, to_refusal_error_at};
+use crate::refusal_advice::RefusalAdvice;
+use crate::verdict::{advise_on_repairs, to_refusal_error_at};
 
 impl PromoteReport {
     /// Why the image or one of its tags is refused.
@@ -21,10 +22,13 @@ impl PromoteReport {
         // `verify --explain-dissent` needs a rule for the repository of the image, which a publisher's policy lacks.
         let is_disputed =
             matches!(self.verdict.outcome, VerdictOutcome::Dissent | VerdictOutcome::Equivocation);
-        let error = match refusal_reason_and_hint(&self.verdict) {
-            Some((_, hint)) if is_disputed && policy.find_image_rule(&self.source).is_none() => error
+        let error = match RefusalAdvice::choose(&self.verdict) {
+            Some(advice) if is_disputed && policy.find_image_rule(&self.source).is_none() => error
                 .hint_with_command(
-                    &format!("{}. To see the result of each builder:\n", remind_of_changed_policy(hint)),
+                    &format!(
+                        "{}. To see the result of each builder:\n",
+                        advice.to_policy_hint().format_with_reminder()
+                    ),
                     PrintedCommand::new("inspect", self.source.at_digest(self.verdict.digest)),
                 ),
             _ => error,
@@ -54,7 +58,7 @@ fn to_tag_refusal_error(report: &PromoteReport, policy: &Policy) -> Option<Error
     let error = Error::refusal(format!("no tag moved, because `{tag}` cannot move ({reason})"));
     Some(match (reason, before) {
         (Reason::TagImmutable, _) if report.is_frozen_release_line(tag) => {
-            error.hint_policy_change(RELEASE_LINE_RULES_HINT)
+            error.hint_policy_lines(RELEASE_LINE_ADVICE, RELEASE_LINE_RULES)
         }
         (Reason::TagUnverified, Some(_)) => error.add_hint(report.advise_on_unapproved_images()),
         (Reason::TagBehind, _) => error.hint(report.advise_on_tags_behind()),
@@ -65,7 +69,7 @@ fn to_tag_refusal_error(report: &PromoteReport, policy: &Policy) -> Option<Error
             Some(repair) => error.hint(format!(
                 "{}. {}",
                 reason.hint(),
-                remind_of_changed_policy(&describe_repairs(&[repair]))
+                advise_on_repairs(&[repair]).format_with_reminder()
             )),
             None => error.hint(reason.to_refusal_hint()),
         },

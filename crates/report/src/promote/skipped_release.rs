@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_types::policy_change::remind_of_changed_policy;
+use quorate_types::policy_change::PolicyHint;
 use quorate_types::printed_command::PrintedCommand;
 
 use super::{PromoteReport, SkippedRelease, TagAction, TagReport};
@@ -36,10 +36,10 @@ impl PromoteReport {
         let mut steps = Vec::new();
         for SkippedRelease { tag, digest, promotion } in releases.into_values() {
             let withdraw = PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(*digest));
-            steps.push(remind_of_changed_policy(&format!(
-                "if `{tag}` is broken, withdraw it, merge that change, and promote again:\n{}",
-                self.user_options.format(withdraw)
-            )));
+            let hint = PolicyHint::new(format!(
+                "if `{tag}` is broken, withdraw it, merge that change, and promote again"
+            ));
+            steps.push(hint.with_lines(self.user_options.format(withdraw)).format_with_reminder());
             steps.push(format!("if `{tag}` is good, promote it first:\n{promotion}"));
         }
 

@@ -263,11 +263,10 @@ impl<'a> ReleaseLogQuery<'a> {
                 Err(Error::undecided(format!(
                     "`{tag}` may be out of date: the log `{key}` has a newer release, {name}, and {problem}"
                 ))
-                .hint_policy_change(&format!(
-                    "if that release is no longer valid, withdraw it in the policy:\n[[image.withdrawn]]\n\
-                     configs = [{}]\nreason = \"…\"",
-                    configs.join(", ")
-                )))
+                .hint_policy_lines(
+                    "if that release is no longer valid, withdraw it in the policy",
+                    &format!("[[image.withdrawn]]\nconfigs = [{}]\nreason = \"…\"", configs.join(", ")),
+                ))
             }
         }
     }
@@ -280,8 +279,11 @@ impl<'a> ReleaseLogQuery<'a> {
             self.log_rule.key()
         ))
         .hint_with_command(
-            &remind_of_changed_policy(
-                "withdraw the newer releases that are no longer valid. This command lists them:\n",
+            &format!(
+                "{}:\n",
+                remind_of_changed_policy(
+                    "withdraw the newer releases that are no longer valid. This command lists them"
+                )
             ),
             PrintedCommand::new("status", &self.verdict.repository).with_switch("--all"),
         )

@@ -14,7 +14,7 @@ use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_
 use reqwest::Method;
 
 use crate::registry::Registry;
-use crate::registry::error::{LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine};
+use crate::registry::error::{RedirectProblem, RegistryError, RequestLine};
 use crate::registry::transport::error_document::means_unknown_object;
 use crate::registry::transport::host::{Access, RegistryHost};
 use crate::registry::transport::payload::RequestPayload;
@@ -191,7 +191,7 @@ impl Registry {
                 return Err(RegistryError::Redirect {
                     request_line,
                     to: format_origin(&response.url),
-                    problem: LEADS_TO_ANOTHER_HOST,
+                    problem: RedirectProblem::OtherHost,
                 });
             }
             Presence::Unknown => {
@@ -327,17 +327,12 @@ impl Registry {
         response: &RegistryResponse,
     ) -> RegistryError {
         let other_origin = response.find_other_origin(host);
-        let login_note = if matches!(response.status.as_u16(), 401 | 403) && other_origin.is_none() {
-            self.describe_login_for(host, path).await
+        let login = if matches!(response.status.as_u16(), 401 | 403) && other_origin.is_none() {
+            Some(self.find_login_use(host, path).await)
         } else {
             None
         };
-        unexpected_status_error(
-            request_line.redirected_to(other_origin.as_deref()),
-            host,
-            response,
-            login_note,
-        )
+        unexpected_status_error(request_line.redirected_to(other_origin.as_deref()), host, response, login)
     }
 }
 

@@ -6,7 +6,7 @@ use quorate_types::limits::MAX_REFERRER_PAGES;
 use reqwest::header::LINK;
 use url::Url;
 
-use crate::registry::error::{RegistryError, RequestLine};
+use crate::registry::error::{RedirectProblem, RegistryError, RequestLine};
 use crate::registry::transport::request::RegistryRequest;
 use crate::registry::transport::response::RegistryResponse;
 use crate::registry::transport::send::restore_https;
@@ -197,7 +197,7 @@ fn find_next_page(
             return Err(RegistryError::Redirect {
                 request_line: request_line.clone(),
                 to: format!("{}://{}", next.scheme(), next.host_str().unwrap_or_default()),
-                problem: "the next page of a list must belong to the same list",
+                problem: RedirectProblem::OtherList,
             });
         }
         return Ok(Some(next));

@@ -14,7 +14,7 @@ use url::Url;
 
 use super::manifest::parse_digest_header;
 use crate::registry::Registry;
-use crate::registry::error::{ErrorResponse, RegistryError, RequestLine, UPLOAD_HOST_IS_UNREACHABLE};
+use crate::registry::error::{ErrorResponse, RedirectProblem, RegistryError, RequestLine};
 use crate::registry::transport::host::{Access, RegistryHost};
 use crate::registry::transport::payload::RequestPayload;
 use crate::registry::transport::request::{
@@ -310,7 +310,7 @@ fn blame_upload_redirect(
             Some(to) => RegistryError::Redirect {
                 request_line: first_request_line.clone(),
                 to,
-                problem: UPLOAD_HOST_IS_UNREACHABLE,
+                problem: RedirectProblem::UnreachableUploadHost,
             },
             None => error,
         },
@@ -373,11 +373,11 @@ fn check_upload_location(
     request_line: &RequestLine,
 ) -> Result<(), RegistryError> {
     let problem = if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
-        "it is not a web address"
+        RedirectProblem::NotWebAddress
     } else if host.api_url.scheme() == "https" && url.scheme() == "http" {
-        "the registry sends uploads there, and that leaves https"
+        RedirectProblem::UploadLeavesHttps
     } else if !url.username().is_empty() || url.password().is_some() {
-        "it contains a user or password"
+        RedirectProblem::ContainsLogin
     } else {
         return Ok(());
     };

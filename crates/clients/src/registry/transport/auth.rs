@@ -23,7 +23,7 @@ use super::send::unexpected_status_error;
 use super::token_scopes::{has_room_for, order_scopes};
 use crate::credentials::{FoundLogin, Login, Secret};
 use crate::registry::Registry;
-use crate::registry::error::{LOGIN_NOT_REQUESTED, RegistryError, RequestLine, SENT_WITH_LOGIN};
+use crate::registry::error::{LoginUse, RegistryError, RequestLine};
 
 /// The lifetime of a token, in seconds, if the response has no `expires_in`.
 const DEFAULT_TOKEN_SECONDS: u64 = 60;
@@ -78,18 +78,14 @@ impl Registry {
         lock(&host.tokens).retain(|t| t.value != *token);
     }
 
-    /// Describes the credentials that were used, for an error after a 401 or 403.
-    pub(in crate::registry) async fn describe_login_for(
-        &self,
-        host: &RegistryHost,
-        path: &str,
-    ) -> Option<String> {
+    /// The credentials that were used, for an error after a 401 or 403.
+    pub(in crate::registry) async fn find_login_use(&self, host: &RegistryHost, path: &str) -> LoginUse {
         let found = self.find_login(host, path).await;
         let was_challenged = matches!(host.authentication(), Some(Authentication::Required(_)));
         if found.login != Login::Anonymous && !was_challenged {
-            return Some(LOGIN_NOT_REQUESTED.to_owned());
+            return LoginUse::NotRequested;
         }
-        Some(describe_login(&found))
+        to_login_use(&found)
     }
 
     /// The credentials for a repository. They are looked up once, and again if the registry rejects them.
@@ -288,11 +284,11 @@ impl Registry {
         // Boxed, because `send` and `fetch_token` call each other.
         let response = Box::pin(self.send(host, request)).await?;
         if response.status != StatusCode::OK {
-            let login_note = match &found.login {
-                Login::Anonymous => describe_login(found),
-                _ => format!("these credentials were rejected; {}", describe_login(found)),
+            let login = match to_login_use(found) {
+                LoginUse::Sent(description) => LoginUse::Rejected(description),
+                other => other,
             };
-            return Err(unexpected_status_error(request_line, host, &response, Some(login_note)));
+            return Err(unexpected_status_error(request_line, host, &response, Some(login)));
         }
 
         parse_token_response(&response.body, request_line)
@@ -320,16 +316,13 @@ fn parse_token_response(body: &[u8], request_line: RequestLine) -> Result<(Secre
     Ok((Secret::new(value), Duration::from_secs(lifetime)))
 }
 
-/// Describes credentials that were rejected, without the secret.
-fn describe_login(found: &FoundLogin) -> String {
-    let sent = match found.login {
-        Login::Anonymous => "sent without credentials".to_owned(),
-        _ => format!("{SENT_WITH_LOGIN}{}", found.key),
-    };
-    match (&found.problem, &found.login) {
-        (Some(problem), _) => format!("{sent}: {problem}"),
-        (None, Login::Anonymous) => format!("{sent}, because none are configured"),
-        (None, _) => sent,
+/// Describes the credentials of a denied request, without the secret.
+fn to_login_use(found: &FoundLogin) -> LoginUse {
+    match (&found.login, &found.problem) {
+        (Login::Anonymous, None) => LoginUse::NotConfigured,
+        (Login::Anonymous, Some(problem)) => LoginUse::Unavailable(problem.as_str().into()),
+        (_, None) => LoginUse::Sent(found.key.as_str().into()),
+        (_, Some(problem)) => LoginUse::Sent(format!("{}: {problem}", found.key).into()),
     }
 }
 

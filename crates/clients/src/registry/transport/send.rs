@@ -30,7 +30,7 @@ use crate::http::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
 use crate::http::{ConnectionRoute, tls};
 use crate::registry::Registry;
 use crate::registry::error::{
-    ErrorResponse, LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine, sanitize_server_text,
+    ErrorResponse, LoginUse, RedirectProblem, RegistryError, RequestLine, sanitize_server_text,
 };
 
 /// The most redirects that are followed for one request.
@@ -134,7 +134,7 @@ impl Registry {
             Err(AttemptError::ConnectionBroken { source, proxy }) => {
                 let retry = if is_permanent_error(&source) { RetryAdvice::Never } else { RetryAdvice::Soon };
                 let tls = tls::find_tls_problem(&source);
-                let source = to_connection_cause(source, proxy);
+                let source = to_connection_cause(source, proxy).into();
                 (
                     retry,
                     RegistryError::Unreachable {
@@ -297,7 +297,7 @@ impl Registry {
                 if request.redirects != FollowRedirects::Anywhere
                     && !is_same_resource(&request.url, &location)
                 {
-                    return Err(redirect_error(&request_line, &location, LEADS_TO_ANOTHER_HOST).into());
+                    return Err(redirect_error(&request_line, &location, RedirectProblem::OtherHost).into());
                 }
                 is_on_other_host = true;
                 route = self.route_for_redirect(host, &location, &request_line).await?;
@@ -306,7 +306,7 @@ impl Registry {
             url = location;
         }
 
-        Err(redirect_error(&request_line, &url, "it is the fourth redirect").into())
+        Err(redirect_error(&request_line, &url, RedirectProblem::TooManyRedirects).into())
     }
 
     /// Checks whether the registry may redirect to this server, and selects the HTTP client for it.
@@ -325,8 +325,7 @@ impl Registry {
         .unwrap_or((NetworkScope::Global, NetworkScope::LinkLocalOrReserved));
 
         if !from.can_redirect_to(to) {
-            let problem = "a registry may not redirect to an internal address";
-            return Err(redirect_error(request_line, target, problem));
+            return Err(redirect_error(request_line, target, RedirectProblem::InternalAddress));
         }
 
         Ok(match (from, to) {
@@ -511,18 +510,18 @@ fn parse_redirect_location(
         })?;
 
     if !matches!(location.scheme(), "http" | "https") || !location.has_host() {
-        return Err(redirect_error(request_line, &location, "it is not a web address"));
+        return Err(redirect_error(request_line, &location, RedirectProblem::NotWebAddress));
     }
     if url.scheme() == "https" && location.scheme() == "http" {
-        return Err(redirect_error(request_line, &location, "it leaves https"));
+        return Err(redirect_error(request_line, &location, RedirectProblem::LeavesHttps));
     }
     if !location.username().is_empty() || location.password().is_some() {
-        return Err(redirect_error(request_line, &location, "it contains a user or password"));
+        return Err(redirect_error(request_line, &location, RedirectProblem::ContainsLogin));
     }
     Ok(location)
 }
 
-fn redirect_error(request_line: &RequestLine, target: &Url, problem: &'static str) -> RegistryError {
+fn redirect_error(request_line: &RequestLine, target: &Url, problem: RedirectProblem) -> RegistryError {
     RegistryError::Redirect { request_line: request_line.clone(), to: format_origin(target), problem }
 }
 
@@ -561,18 +560,18 @@ pub(in crate::registry) fn unexpected_status_error(
     request_line: RequestLine,
     host: &RegistryHost,
     response: &RegistryResponse,
-    login_note: Option<String>,
+    login: Option<LoginUse>,
 ) -> RegistryError {
     let reply = parse_error_response(host, response);
     match response.status.as_u16() {
-        401 | 403 => RegistryError::Denied { request_line, reply, lookup: login_note },
+        401 | 403 => RegistryError::Denied { request_line, reply, login },
         300..=399 => RegistryError::Redirect {
             to: response
                 .header("location")
                 .and_then(|l| Url::parse(l).ok())
                 .map_or_else(|| "another path".to_owned(), |l| format_origin(&l)),
             request_line,
-            problem: "this request follows no redirects",
+            problem: RedirectProblem::Unexpected,
         },
         429 => RegistryError::Throttled { request_line, reply, attempts: 1, retry_after: None },
         408 | 500..=599 => RegistryError::Server { request_line, reply, attempts: 1 },

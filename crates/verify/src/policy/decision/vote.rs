@@ -4,6 +4,7 @@ use std::fmt;
 
 use jiff::{SignedDuration, Timestamp};
 use quorate_types::oci::{Digest, NixSystem, Repository};
+use quorate_types::policy_change::PolicyHint;
 use quorate_types::reason::Reason;
 use quorate_types::text::truncate_explanation;
 
@@ -346,6 +347,24 @@ pub(super) fn is_signed_within_period<S>(
 
 type VoteCheckResult = Result<(), (Reason, String)>;
 
+/// The cause and the next step, if no builder of the policy has `signer`.
+pub fn advise_on_unknown_signer(signer: &Signer) -> PolicyHint {
+    let Signer::Certificate(identity) = signer else {
+        return PolicyHint::new("the policy has no builder with this key");
+    };
+
+    let claims = match identity.san {
+        SubjectAlternativeName::Email(_) => r#", claims = "workflow""#,
+        SubjectAlternativeName::Uri(_) => "",
+    };
+    let entry = format!("{{ issuer = {:?}, san = {:?}{claims} }}", identity.issuer, identity.san.as_str());
+    PolicyHint::new(
+        "no builder of the policy matches the certificate. Compare its `require`, or add this entry to its \
+         `identities`",
+    )
+    .with_lines(entry)
+}
+
 /// Why a statement that `signer` signs now would not count, whatever it is about.
 pub fn predict_signer_rejection(
     policy: &Policy,
@@ -354,20 +373,7 @@ pub fn predict_signer_rejection(
 ) -> Option<(Reason, String)> {
     let Some(credential) = policy.find_builder(signer).and_then(|builder| builder.find_credential(signer))
     else {
-        let detail = match signer {
-            Signer::Key(_) => "the policy has no builder with this key".to_owned(),
-            Signer::Certificate(identity) => format!(
-                "no builder of the policy matches the certificate. Compare its `require`, or add this entry to its \
-                 `identities`:\n{{ issuer = {:?}, san = {:?}{} }}",
-                identity.issuer,
-                identity.san.as_str(),
-                match identity.san {
-                    SubjectAlternativeName::Email(_) => r#", claims = "workflow""#,
-                    SubjectAlternativeName::Uri(_) => "",
-                }
-            ),
-        };
-        return Some((Reason::SignerUnknown, detail));
+        return Some((Reason::SignerUnknown, advise_on_unknown_signer(signer).to_string()));
     };
 
     if !credential.window.contains_range(now, now) {
