@@ -46,7 +46,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
     async fn fetch_log(
         &self,
         log_rule: &ReleaseLogRule,
-        lacks_release: bool,
+        needs_newer_copy: bool,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         if self.kept_proofs.is_some() {
             let key = log_rule.key();
@@ -59,7 +59,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
 
         let registry = self.votes.client(self.generation, READ_TIMEOUT);
         let limits = LogCacheLimits {
-            max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
+            max_age: if needs_newer_copy { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
             max_age_in_outage: self.generation.rules.stale_period(),
             // Afterwards there is time to read the proofs that are attached to the image.
             timeout: self.requester.time_left() / 2,

@@ -157,7 +157,7 @@ impl PolicyChange<'_> {
 
     /// An exemption is the stated way to run an image without a quorum.
     fn list_quorums(&self) -> Vec<String> {
-        self.list_lowered("the quorum", |rule| rule.run.quorum.get().into(), None)
+        self.list_lowered("the quorum", |rule| rule.quorum_to_run.quorum.get().into(), None)
     }
 
     /// A sentence for each rule whose `limit` would fall. `if_exempt` is the limit of a repository that becomes exempt.

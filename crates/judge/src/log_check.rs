@@ -34,12 +34,11 @@ const MAX_LOG_LAYER_BYTES: u64 = 4 << 20;
 
 /// Data for the release log check: online, or from the webhook's cache.
 pub trait ReleaseLogSource: Sync {
-    /// The release log of a rule. `lacks_release`: the log that was returned before lacks a
-    /// release, so a newer copy is needed.
+    /// The release log of a rule. With `needs_newer_copy`, the log that was returned before lacks a release.
     fn fetch_log(
         &self,
         log_rule: &ReleaseLogRule,
-        lacks_release: bool,
+        needs_newer_copy: bool,
     ) -> impl Future<Output = Result<Arc<ReleaseLog>, ReleaseLogProblem>> + Send;
     /// The log proofs that are attached to an image.
     fn fetch_proofs(

@@ -20,7 +20,7 @@ fn the_main_job_works_if_lists_need_their_own_action() {
 }
 
 #[tokio::test]
-async fn later_tokens_have_the_action_unless_it_is_denied() {
+async fn renewed_tokens_keep_metadata_read_until_it_is_denied() {
     let project = start_with_scope_map();
     let bed = project.registry();
     push_subject(bed);

@@ -38,24 +38,34 @@ struct ReadTimes {
     /// By the number of their turn.
     running: BTreeMap<u64, RunningRead>,
     last_number: u64,
-    /// The end and the duration of the last read that could hold up a kept name, and was slow for any caller.
+    /// The end and the duration of the last read that took at least [`DOWN_AFTER_FOR_GATEKEEPER`], and so may have delayed
+    /// an image whose votes are kept.
     last_slow_read: Option<(Instant, Duration)>,
-    /// The end of the last read that could hold up a kept name, and in which a registry has failed.
+    /// The end of the last read in which a registry has failed, and that may have delayed an image whose votes are kept.
     last_failed_read: Option<Instant>,
+}
+
+/// The queue from which a read has its turn.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TurnSource {
+    /// The limits that all requests for a kind of name share.
+    SharedLimits,
+    /// No request waits for a turn of this queue.
+    FollowUpQueue,
 }
 
 struct RunningRead {
     name: Option<ImageName>,
     kind: NameKind,
-    is_follow_up: bool,
+    source: TurnSource,
     /// Since when the read has only waited for registries. `None` while it waits for memory.
     start: Option<Instant>,
 }
 
 impl RunningRead {
     /// Whether the read has a turn that requests for this kind of name wait for.
-    fn holds_up(&self, kind: NameKind) -> bool {
-        self.kind == kind && !self.is_follow_up
+    fn delays(&self, kind: NameKind) -> bool {
+        self.kind == kind && self.source == TurnSource::SharedLimits
     }
 }
 
@@ -70,7 +80,7 @@ impl ReadTurn {
     /// Records that a registry has failed during this read, even if another one has supplied the image.
     pub(super) fn record_access_failure(&self) {
         let mut times = lock(&self.times);
-        if times.running.get(&self.number).is_some_and(|read| read.holds_up(NameKind::Kept)) {
+        if times.running.get(&self.number).is_some_and(|read| read.delays(NameKind::Kept)) {
             times.last_failed_read = Some(clock::monotonic_now());
         }
     }
@@ -97,7 +107,7 @@ impl ReadTurn {
 impl Drop for ReadTurn {
     fn drop(&mut self) {
         let mut times = lock(&self.times);
-        let read = times.running.remove(&self.number).filter(|read| read.holds_up(NameKind::Kept));
+        let read = times.running.remove(&self.number).filter(|read| read.delays(NameKind::Kept));
 
         let duration = read.and_then(|read| read.start).map(clock::age_of);
         if let Some(duration) = duration.filter(|duration| *duration >= DOWN_AFTER_FOR_GATEKEEPER) {
@@ -130,24 +140,24 @@ impl ReadTurns {
             // No semaphore is ever closed.
             permits.extend(semaphore.acquire_owned().await.ok());
         }
-        self.begin_turn(&mut lock(&self.times), kind, false, permits)
+        self.begin_turn(&mut lock(&self.times), kind, TurnSource::SharedLimits, permits)
     }
 
     /// Registers a follow-up read, which has got its turn from its own queue.
     pub(super) fn begin_follow_up(&self) -> ReadTurn {
-        self.begin_turn(&mut lock(&self.times), NameKind::Kept, true, Vec::new())
+        self.begin_turn(&mut lock(&self.times), NameKind::Kept, TurnSource::FollowUpQueue, Vec::new())
     }
 
     /// A turn for a read for which no request waits. Such a read never queues.
     pub(super) fn try_background_turn(&self, kind: NameKind) -> Option<ReadTurn> {
         let mut times = lock(&self.times);
-        if times.running.values().filter(|read| read.holds_up(kind)).count() >= MAX_BACKGROUND_READS {
+        if times.running.values().filter(|read| read.delays(kind)).count() >= MAX_BACKGROUND_READS {
             return None;
         }
 
         let permits = self.list_shared_limits(kind).map(|semaphore| semaphore.try_acquire_owned().ok());
         let permits = permits.collect::<Option<_>>()?;
-        Some(self.begin_turn(&mut times, kind, false, permits))
+        Some(self.begin_turn(&mut times, kind, TurnSource::SharedLimits, permits))
     }
 
     fn list_shared_limits(&self, kind: NameKind) -> impl Iterator<Item = Arc<Semaphore>> + use<> {
@@ -158,11 +168,11 @@ impl ReadTurns {
         &self,
         times: &mut ReadTimes,
         kind: NameKind,
-        is_follow_up: bool,
+        source: TurnSource,
         permits: Vec<OwnedSemaphorePermit>,
     ) -> ReadTurn {
         times.last_number += 1;
-        let read = RunningRead { name: None, kind, is_follow_up, start: Some(clock::monotonic_now()) };
+        let read = RunningRead { name: None, kind, source, start: Some(clock::monotonic_now()) };
         times.running.insert(times.last_number, read);
         ReadTurn { number: times.last_number, times: self.times.clone(), _permits: permits }
     }
@@ -196,7 +206,7 @@ impl ReadTurns {
         RegistryReads {
             unanswered_kept: find_unanswered(NameKind::Kept),
             unanswered_new: find_unanswered(NameKind::New),
-            longest_kept: find_longest(&|read| read.holds_up(NameKind::Kept)).max(ended),
+            longest_kept: find_longest(&|read| read.delays(NameKind::Kept)).max(ended),
             has_kept_failed: times.last_failed_read >= Some(since),
         }
     }

@@ -171,7 +171,7 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule, now: Timestamp) 
         tags: tags.collect(),
         git_tags: rule.git_tags.to_string(),
         withdrawn: withdrawn.collect(),
-        quorum: rule.run.quorum,
+        quorum: rule.quorum_to_run.quorum,
         voices: rule.active_operators,
         active_operators: count_active_operators(policy, rule, now),
         distinct_by: rule.distinct_by.iter().map(IndependenceDomain::as_str).collect(),

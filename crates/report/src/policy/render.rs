@@ -202,11 +202,11 @@ fn list_rule_settings(rule: &ImageRule, active_operators: usize) -> Vec<(&'stati
 /// The quorum of `verify`, and the number of operators that can still vote. After the revocation of one of three operators,
 /// this is "2 of 2 operators; 1 more cannot vote now".
 fn describe_quorum(rule: &ImageRule, active_operators: usize) -> String {
-    let mut text = format!("{} of {active_operators} operators", rule.run.quorum);
+    let mut text = format!("{} of {active_operators} operators", rule.quorum_to_run.quorum);
     if let Some(domains) = rule.distinct_by.describe_extra_domains() {
         let _ = write!(text, ", each from another {domains}");
     }
-    if let Some(environment) = &rule.run.environment {
+    if let Some(environment) = &rule.quorum_to_run.environment {
         let _ = write!(text, " ({environment})");
     }
     if active_operators < rule.active_operators {

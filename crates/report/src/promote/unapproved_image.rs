@@ -150,13 +150,15 @@ impl PromoteReport {
             return self.advise_on_newer_release(name, image, adoption);
         }
 
-        let repair = images.iter().find_map(|(_, image)| image.repair.as_deref());
-        let repair = repair.map(|repair| {
-            format!("if the tag names an earlier release, {}. Otherwise, ", remind_of_changed_policy(repair))
-        });
-        self.advise_adopt_option(format!(
-            "{}check the image that the tag names. If an old workflow has just pushed it, as for a backport, copy the new \
-             workflow to that branch. If the tag may leave the image, ", repair.unwrap_or_default()))
+        let check = "check the image that the tag names. If an old workflow has just pushed it, as for a backport, copy the new \
+            workflow to that branch. If the tag may leave the image, ";
+        self.advise_adopt_option(match images.iter().find_map(|(_, image)| image.repair.as_deref()) {
+            Some(repair) => format!(
+                "if the tag names an earlier release, {}. Otherwise, {check}",
+                remind_of_changed_policy(repair)
+            ),
+            None => check.to_owned(),
+        })
     }
 
     /// How to get the release under a tag approved, or out of the way.
@@ -167,36 +169,44 @@ impl PromoteReport {
             );
         }
 
-        let mut advice = format!("to get {name} approved, {}", image.repair.as_deref().unwrap_or(VOTE_AGAIN));
-        if let Some(withdrawal) = image.images.find_safe_withdrawal([&self.verdict.images]) {
-            let reference = self.verdict.repository.at_digest(image.digest);
-            let Remedy { command, .. } = Remedy::withdrawal("", withdrawal, &reference, &self.user_options);
-            advice = format!("{advice}. To give it up, add the output of `{command}` to the policy");
-        } else if image.repair.is_none() {
-            return advice;
+        let repair = image.repair.as_deref();
+        match (repair, image.images.find_safe_withdrawal([&self.verdict.images])) {
+            (None, None) => format!("to get {name} approved, {VOTE_AGAIN}"),
+            (Some(repair), None) => remind_of_changed_policy(&format!("to get {name} approved, {repair}")),
+            (_, Some(withdrawal)) => {
+                let repair = repair.unwrap_or(VOTE_AGAIN);
+                let reference = self.verdict.repository.at_digest(image.digest);
+                let Remedy { command, .. } =
+                    Remedy::withdrawal("", withdrawal, &reference, &self.user_options);
+                remind_of_changed_policy(&format!(
+                    "to get {name} approved, {repair}. To give it up, add the output of `{command}` to the policy"
+                ))
+            }
         }
-        remind_of_changed_policy(&advice)
     }
 
     fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage, adoption: AdoptAdvice) -> Hint {
-        let mut advice = self.advise_on_approval(name, image);
+        let approval = self.advise_on_approval(name, image);
+        let release_now = self.format_free_tags().map(|tags| {
+            format!("To release now, and leave the tags of {name} where they are, use:\n--tag {tags}")
+        });
+        let if_moved_by_hand = format!("If {name} is no release, and the tag was moved by hand, ");
 
-        let free_tags: Vec<&TagReport> = self.tags.iter().filter(|tag| tag.refusal.is_none()).collect();
-        let mut separator = ". ";
-        if free_tags.iter().any(|tag| tag.action != TagAction::Unchanged) {
-            let tags = free_tags.iter().map(|tag| tag.tag.as_str()).collect::<Vec<_>>().join(",");
-            advice = format!(
-                "{advice}. To release now, and leave the tags of {name} where they are, use:\n--tag {tags}"
-            );
-            separator = "\n";
+        match (release_now, adoption) {
+            (None, AdoptAdvice::Never) => approval.into(),
+            (Some(release_now), AdoptAdvice::Never) => format!("{approval}. {release_now}").into(),
+            (None, _) => self.advise_adopt_option(format!("{approval}. {if_moved_by_hand}")),
+            (Some(release_now), _) => {
+                self.advise_adopt_option(format!("{approval}. {release_now}\n{if_moved_by_hand}"))
+            }
         }
+    }
 
-        if adoption == AdoptAdvice::Never {
-            return advice.into();
-        }
-        self.advise_adopt_option(format!(
-            "{advice}{separator}If {name} is no release, and the tag was moved by hand, "
-        ))
+    /// The value of `--tag` for the tags that are not refused. `None` if none of them would change.
+    fn format_free_tags(&self) -> Option<String> {
+        let free_tags = || self.tags.iter().filter(|tag| tag.refusal.is_none());
+        let names: Vec<_> = free_tags().map(|tag| tag.tag.as_str()).collect();
+        free_tags().any(|tag| tag.action != TagAction::Unchanged).then(|| names.join(","))
     }
 
     /// Advises the `--adopt` that lets all tags move. It includes the images that this run already adopts.

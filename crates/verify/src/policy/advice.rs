@@ -31,7 +31,7 @@ pub fn list_load_warnings(policy: &Policy) -> BTreeSet<String> {
 }
 
 fn find_highest_quorum(rule: &ImageRule) -> NonZeroU32 {
-    rule.environments.values().copied().fold(rule.run.quorum, Ord::max)
+    rule.environments.values().copied().fold(rule.quorum_to_run.quorum, Ord::max)
 }
 
 /// A warning if only the compromised builders could complete the quorum. Earlier versions refuse such a policy.

@@ -92,8 +92,8 @@ pub fn find_higher_quorum_of_verify<'p>(
 ) -> Option<&'p RequiredQuorum> {
     let promotion = VerdictPurpose::Promote(tags.to_vec());
     let rules = policy.rules_for_repository(repository).into_iter();
-    let lowered = rules.filter(|rule| rule.required_quorum(&promotion).quorum < rule.run.quorum);
-    lowered.map(|rule| &rule.run).max_by_key(|required| required.quorum)
+    let lowered = rules.filter(|rule| rule.required_quorum(&promotion).quorum < rule.quorum_to_run.quorum);
+    lowered.map(|rule| &rule.quorum_to_run).max_by_key(|required| required.quorum)
 }
 
 /// The environment of `tags`, if it needs more operators than the environment `name`.

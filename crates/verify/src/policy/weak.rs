@@ -73,7 +73,7 @@ fn report_low_quorums(
     builders: &[&Builder],
     report: &mut impl FnMut(WeakSpotCode, String),
 ) {
-    if rule.run.quorum.get() < 2 {
+    if rule.quorum_to_run.quorum.get() < 2 {
         let mut detail = "a single builder can approve an image".to_owned();
         if builders.iter().copied().any(has_certificate) {
             detail.push_str(": anyone who can start its job, for example by pushing a git tag, can release");
@@ -85,8 +85,10 @@ fn report_low_quorums(
         report(WeakSpotCode::OneVoice, "only one operator can ever agree on some platform".to_owned());
     }
 
-    if let Some(strictest) = rule.environments.values().max().filter(|most| **most > rule.run.quorum) {
-        let run = rule.run.quorum;
+    if let Some(strictest) =
+        rule.environments.values().max().filter(|most| **most > rule.quorum_to_run.quorum)
+    {
+        let run = rule.quorum_to_run.quorum;
         report(
             WeakSpotCode::VerifyBelowStrictest,
             format!("images run with a quorum of {run}, but an environment requires {strictest}"),

@@ -91,7 +91,7 @@ impl Registry {
         origin: ReferenceOrigin,
     ) -> Result<HeadAnswer, RegistryError> {
         let host = self.host_for(&self.locate_reads(&reference.repository))?;
-        let is_reliable = *lock(&host.head_reliability) == HeadReliability::HasFoundManifest;
+        let is_reliable = *lock(&host.lasting.head_reliability) == HeadReliability::HasFoundManifest;
 
         // Most tags of votes are absent. If their 404 would need a GET request too, only that request is sent.
         let is_attachment = matches!(&reference.target, TagOrDigest::Tag(tag) if is_attachment_tag(tag));

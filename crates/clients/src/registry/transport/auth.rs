@@ -75,7 +75,7 @@ impl Registry {
 
     /// Removes a token that the registry has rejected.
     pub(super) fn forget_token(host: &RegistryHost, token: &Secret) {
-        lock(&host.tokens).retain(|t| t.value != *token);
+        lock(&host.run.tokens).retain(|t| t.value != *token);
     }
 
     /// The credentials that were used, for an error after a 401 or 403.
@@ -90,7 +90,7 @@ impl Registry {
 
     /// The credentials for a repository. They are looked up once, and again if the registry rejects them.
     async fn find_login(&self, host: &RegistryHost, path: &str) -> Arc<FoundLogin> {
-        let mut logins = host.logins.lock().await;
+        let mut logins = host.run.logins.lock().await;
         if let Some(found) = logins.get(path) {
             return found;
         }
@@ -120,7 +120,7 @@ impl Registry {
             return false;
         }
 
-        let mut logins = host.logins.lock().await;
+        let mut logins = host.run.logins.lock().await;
         let is_renewed_by_other_request = logins.generation() != Some(generation);
         if is_renewed_by_other_request {
             return true;
@@ -145,9 +145,9 @@ impl Registry {
         let queues = self.queues_for(host);
         let _turn = queues.token_request.lock().await;
         let now = Instant::now();
-        lock(&host.tokens).retain(|token| token.renew_at > now);
-        let mut read_actions = lock(&host.read_actions).clone();
-        if let Some(token) = lock(&host.tokens).iter().find(|token| {
+        lock(&host.run.tokens).retain(|token| token.renew_at > now);
+        let mut read_actions = lock(&host.lasting.read_actions).clone();
+        if let Some(token) = lock(&host.run.tokens).iter().find(|token| {
             token.login_key == found.key
                 && token.grants.get(path).is_some_and(|held| *held >= access)
                 && token.read_actions.get(path) == read_actions.get(path)
@@ -160,7 +160,7 @@ impl Registry {
 
         // Each further repository in this token saves a request later.
         let mut grants = required_grants.clone();
-        let other_scopes = order_scopes(host.needed_access(), path, &lock(&host.tokens));
+        let other_scopes = order_scopes(host.needed_access(), path, &lock(&host.run.tokens));
         for (other, access) in other_scopes {
             if !has_room_for(&grants, &other) {
                 break;
@@ -190,7 +190,7 @@ impl Registry {
         // Renew the token a little before it expires.
         let margin = (lifetime / 10).min(Duration::from_secs(10));
         let renew_at = now + lifetime.saturating_sub(margin);
-        lock(&host.tokens).push(BearerToken {
+        lock(&host.run.tokens).push(BearerToken {
             value: value.clone(),
             login_key: found.key.clone(),
             grants,

@@ -1,4 +1,4 @@
-//! What is known about one registry during a run.
+//! What is known about one registry.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -88,21 +88,47 @@ pub(in crate::registry) struct RegistryHost {
     /// The base URL of the API.
     pub(in crate::registry) api_url: Url,
     pub(super) route: ConnectionRoute,
-    pub(super) shared_queues: Arc<HostQueues>,
+    pub(in crate::registry) lasting: LastingKnowledge,
+    pub(in crate::registry) run: RunState,
+}
+
+/// What later runs still know about a registry.
+#[derive(Default)]
+pub(in crate::registry) struct LastingKnowledge {
     authentication: Mutex<Option<Authentication>>,
-    /// Whether the last response of the registry came over HTTP/2.
-    pub(super) uses_http2: AtomicBool,
-    /// The number of calls of [`Self::record_pause`] in this run.
-    pauses: AtomicU64,
-    /// When the registry last returned any status. Later runs share this time.
-    pub(super) last_answer: Arc<Mutex<Option<Instant>>>,
-    /// The last call of [`Self::record_progress`].
-    pub(super) last_progress: Mutex<Instant>,
-    /// Later runs share this knowledge.
-    pub(in crate::registry) head_reliability: Arc<Mutex<HeadReliability>>,
-    pub(super) tokens: Mutex<Vec<BearerToken>>,
     needed_access: Mutex<BTreeMap<String, Access>>,
     pub(super) read_actions: Mutex<ReadActions>,
+    /// When the registry last returned any status. All runs share this time.
+    pub(super) last_answer: Arc<Mutex<Option<Instant>>>,
+    /// All runs share this knowledge.
+    pub(in crate::registry) head_reliability: Arc<Mutex<HeadReliability>>,
+}
+
+impl LastingKnowledge {
+    fn for_new_run(&self) -> Self {
+        let authentication = Mutex::new(lock(&self.authentication).clone());
+        let needed_access = Mutex::new(lock(&self.needed_access).clone());
+        let read_actions = Mutex::new(lock(&self.read_actions).clone());
+        Self {
+            authentication,
+            needed_access,
+            read_actions,
+            last_answer: self.last_answer.clone(),
+            head_reliability: self.head_reliability.clone(),
+        }
+    }
+}
+
+/// The state of a registry that ends with the run.
+pub(in crate::registry) struct RunState {
+    pub(super) shared_queues: Arc<HostQueues>,
+    /// Whether the last response of the registry came over HTTP/2.
+    pub(super) uses_http2: AtomicBool,
+    /// The number of calls of [`RegistryHost::record_pause`].
+    pauses: AtomicU64,
+    /// The last call of [`RegistryHost::record_progress`].
+    pub(super) last_progress: Mutex<Instant>,
+    pub(super) tokens: Mutex<Vec<BearerToken>>,
     pub(in crate::registry) logins: tokio::sync::Mutex<LoginCache>,
     /// The repositories that list no referrers: for one subject, or with `None` for any.
     paths_without_referrers: Mutex<BTreeSet<(String, Option<Digest>)>>,
@@ -113,6 +139,24 @@ pub(in crate::registry) struct RegistryHost {
     /// The secrets that were sent to this registry. They are removed from its messages.
     secrets: Mutex<Vec<Secret>>,
     pub(in crate::registry) confirmed: ConfirmedContent,
+}
+
+impl RunState {
+    fn new() -> Self {
+        Self {
+            shared_queues: HostQueues::for_memory_limit(MAX_BYTES_IN_MEMORY),
+            uses_http2: AtomicBool::default(),
+            pauses: AtomicU64::default(),
+            last_progress: Mutex::new(Instant::now()),
+            tokens: Mutex::default(),
+            logins: tokio::sync::Mutex::default(),
+            paths_without_referrers: Mutex::default(),
+            slot_locks: Mutex::default(),
+            upload_limit: Mutex::default(),
+            secrets: Mutex::default(),
+            confirmed: ConfirmedContent::default(),
+        }
+    }
 }
 
 /// The blobs and manifests that a registry has accepted or returned in this run, by the path of their repository. A value is
@@ -134,71 +178,42 @@ impl RegistryHost {
             name: name.to_owned(),
             api_url: api,
             route: ConnectionRoute::for_user_named_host(name),
-            shared_queues: HostQueues::for_memory_limit(MAX_BYTES_IN_MEMORY),
-            authentication: Mutex::default(),
-            uses_http2: AtomicBool::default(),
-            pauses: AtomicU64::default(),
-            last_answer: Arc::default(),
-            last_progress: Mutex::new(Instant::now()),
-            head_reliability: Arc::default(),
-            tokens: Mutex::default(),
-            needed_access: Mutex::default(),
-            read_actions: Mutex::default(),
-            logins: tokio::sync::Mutex::default(),
-            paths_without_referrers: Mutex::default(),
-            slot_locks: Mutex::default(),
-            upload_limit: Mutex::default(),
-            secrets: Mutex::default(),
-            confirmed: ConfirmedContent::default(),
+            lasting: LastingKnowledge::default(),
+            run: RunState::new(),
         })
     }
 
-    /// The same registry without tokens, logins and other knowledge. Only the authentication scheme and the
-    /// needed access are kept.
+    /// The same registry with its [`LastingKnowledge`], but without tokens, logins and the other [`RunState`].
     pub(in crate::registry) fn for_new_run(&self) -> Self {
         Self {
             name: self.name.clone(),
             api_url: self.api_url.clone(),
             route: self.route,
-            shared_queues: HostQueues::for_memory_limit(MAX_BYTES_IN_MEMORY),
-            authentication: Mutex::new(self.authentication()),
-            uses_http2: AtomicBool::default(),
-            pauses: AtomicU64::default(),
-            last_answer: self.last_answer.clone(),
-            last_progress: Mutex::new(Instant::now()),
-            head_reliability: self.head_reliability.clone(),
-            tokens: Mutex::default(),
-            needed_access: Mutex::new(self.needed_access()),
-            read_actions: Mutex::new(lock(&self.read_actions).clone()),
-            logins: tokio::sync::Mutex::default(),
-            paths_without_referrers: Mutex::default(),
-            slot_locks: Mutex::default(),
-            upload_limit: Mutex::default(),
-            secrets: Mutex::default(),
-            confirmed: ConfirmedContent::default(),
+            lasting: self.lasting.for_new_run(),
+            run: RunState::new(),
         }
     }
 
     /// Records a failure, or the start or the end of a wait. Another job may write a tag during it, so earlier reads of tags no longer count.
     pub(in crate::registry) fn record_pause(&self) {
-        self.pauses.fetch_add(1, Ordering::Relaxed);
+        self.run.pauses.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(in crate::registry) fn count_pauses(&self) -> u64 {
-        self.pauses.load(Ordering::Relaxed)
+        self.run.pauses.load(Ordering::Relaxed)
     }
 
     pub(in crate::registry) fn record_head_reliability(&self, seen: HeadReliability) {
-        let mut known = lock(&self.head_reliability);
+        let mut known = lock(&self.lasting.head_reliability);
         *known = seen.max(*known);
     }
 
     pub(in crate::registry) fn authentication(&self) -> Option<Authentication> {
-        lock(&self.authentication).clone()
+        lock(&self.lasting.authentication).clone()
     }
 
     pub(super) fn set_authentication(&self, authentication: Authentication) {
-        *lock(&self.authentication) = Some(authentication);
+        *lock(&self.lasting.authentication) = Some(authentication);
     }
 
     /// Stores the challenge in the headers of a 401 response for the repository at `path`; returns `false` if there is none.
@@ -208,7 +223,7 @@ impl RegistryHost {
         let Some(challenge) = AuthChallenge::from_headers(&values) else { return false };
         self.set_authentication(Authentication::Required(challenge));
 
-        let mut read_actions = lock(&self.read_actions);
+        let mut read_actions = lock(&self.lasting.read_actions);
         for action in find_read_actions(&values, path) {
             let known = read_actions.entry(path.to_owned()).or_default();
             if known.len() < MAX_READ_ACTIONS {
@@ -219,38 +234,38 @@ impl RegistryHost {
     }
 
     pub(in crate::registry) fn announce_access(&self, path: &str, access: Access) {
-        let mut needed = lock(&self.needed_access);
+        let mut needed = lock(&self.lasting.needed_access);
         let entry = needed.entry(path.to_owned()).or_insert(access);
         *entry = (*entry).max(access);
     }
 
     /// Reduces the needed access from `Delete` to `Push`, because some token services do not know `delete`.
     pub(in crate::registry) fn drop_delete_access(&self, path: &str) {
-        if let Some(needed) = lock(&self.needed_access).get_mut(path) {
+        if let Some(needed) = lock(&self.lasting.needed_access).get_mut(path) {
             *needed = (*needed).min(Access::Push);
         }
     }
 
     pub(super) fn needed_access(&self) -> BTreeMap<String, Access> {
-        lock(&self.needed_access).clone()
+        lock(&self.lasting.needed_access).clone()
     }
 
     /// Whether this run has announced that it writes to the repository.
     pub(in crate::registry) fn has_announced_push(&self, path: &str) -> bool {
-        lock(&self.needed_access).get(path).is_some_and(|access| *access >= Access::Push)
+        lock(&self.lasting.needed_access).get(path).is_some_and(|access| *access >= Access::Push)
     }
 
     pub(in crate::registry) fn lacks_referrers_api(&self, path: &str, subject: Digest) -> bool {
-        let known = lock(&self.paths_without_referrers);
+        let known = lock(&self.run.paths_without_referrers);
         [None, Some(subject)].into_iter().any(|subject| known.contains(&(path.to_owned(), subject)))
     }
 
     pub(in crate::registry) fn remember_no_referrers_api(&self, path: &str, only_for: Option<Digest>) {
-        lock(&self.paths_without_referrers).insert((path.to_owned(), only_for));
+        lock(&self.run.paths_without_referrers).insert((path.to_owned(), only_for));
     }
 
     pub(in crate::registry) fn forget_missing_referrers_api(&self) {
-        lock(&self.paths_without_referrers).clear();
+        lock(&self.run.paths_without_referrers).clear();
     }
 
     /// Waits until no other task of this run writes a tag of the slot. `first_tag` is the reference of its first tag.
@@ -258,21 +273,21 @@ impl RegistryHost {
         &self,
         first_tag: String,
     ) -> tokio::sync::OwnedMutexGuard<Vec<Digest>> {
-        let slot_lock = lock(&self.slot_locks).entry(first_tag).or_default().clone();
+        let slot_lock = lock(&self.run.slot_locks).entry(first_tag).or_default().clone();
         slot_lock.lock_owned().await
     }
 
     pub(in crate::registry) fn upload_limit(&self) -> Option<u64> {
-        *lock(&self.upload_limit)
+        *lock(&self.run.upload_limit)
     }
 
     pub(in crate::registry) fn lower_upload_limit(&self, bytes: u64) {
-        let mut limit = lock(&self.upload_limit);
+        let mut limit = lock(&self.run.upload_limit);
         *limit = Some(limit.map_or(bytes, |known| known.min(bytes)));
     }
 
     pub(super) fn remember_secret(&self, secret: &Secret) {
-        let mut secrets = lock(&self.secrets);
+        let mut secrets = lock(&self.run.secrets);
         if !secrets.contains(secret) {
             secrets.push(secret.clone());
         }
@@ -280,7 +295,7 @@ impl RegistryHost {
 
     /// Replaces all secrets that were sent to this registry in `text`.
     pub(super) fn redact_secrets(&self, mut text: String) -> String {
-        for secret in lock(&self.secrets).iter() {
+        for secret in lock(&self.run.secrets).iter() {
             if secret.expose().len() >= 4 {
                 text = text.replace(secret.expose(), "***");
             }

@@ -38,7 +38,7 @@ impl<'a> ContentRequest<'a> {
 impl Registry {
     pub(in crate::registry) fn confirm_write(&self, host: &RegistryHost, path: &str, digest: Digest) {
         if self.is_patient {
-            lock(&host.confirmed.0).insert((path.to_owned(), digest), Some(Instant::now()));
+            lock(&host.run.confirmed.0).insert((path.to_owned(), digest), Some(Instant::now()));
         }
     }
 
@@ -52,7 +52,7 @@ impl Registry {
         let Some(content) = ContentRequest::from_request(request).filter(|_| self.is_patient) else { return };
         if request.method == Method::DELETE {
             // A deletion can take other content with it.
-            return lock(&host.confirmed.0).clear();
+            return lock(&host.run.confirmed.0).clear();
         }
 
         let digest = content.digest.or_else(|| response.header("docker-content-digest")?.parse().ok());
@@ -62,7 +62,7 @@ impl Registry {
         match digest.filter(|_| is_confirmed) {
             Some(digest) if request.method == Method::PUT => self.confirm_write(host, content.path, digest),
             Some(digest) => {
-                lock(&host.confirmed.0).entry((content.path.to_owned(), digest)).or_default();
+                lock(&host.run.confirmed.0).entry((content.path.to_owned(), digest)).or_default();
             }
             None => {}
         }
@@ -87,7 +87,7 @@ impl Registry {
             return false;
         };
 
-        let written = lock(&host.confirmed.0).get(&(path.to_owned(), digest)).copied().flatten();
+        let written = lock(&host.run.confirmed.0).get(&(path.to_owned(), digest)).copied().flatten();
         let validity = match written {
             Some(time) => NEW_IMAGE_LIFETIME.checked_sub(time.elapsed()),
             // Only a manifest names blobs, and an earlier command may have pushed it.
@@ -124,7 +124,7 @@ impl Registry {
         let is_named = |part: &&Digest| reply.text.contains(&part.to_hex());
         let names_any = parts.iter().any(|part| is_named(&part));
         let are_confirmed = {
-            let confirmed = lock(&host.confirmed.0);
+            let confirmed = lock(&host.run.confirmed.0);
             let mut suspects = parts.iter().filter(|part| !names_any || is_named(part));
             suspects.all(|part| confirmed.contains_key(&(repository.path().to_owned(), *part)))
         };

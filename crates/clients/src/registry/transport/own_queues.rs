@@ -21,7 +21,7 @@ impl Registry {
     }
 
     pub(in crate::registry) fn queues_for(&self, host: &RegistryHost) -> Arc<HostQueues> {
-        let Some(own) = &self.own_queues else { return host.shared_queues.clone() };
+        let Some(own) = &self.own_queues else { return host.run.shared_queues.clone() };
         let create = || HostQueues::for_memory_limit(self.memory.max_bytes());
         lock(&own.0).entry(host.name.clone()).or_insert_with(create).clone()
     }

@@ -50,12 +50,12 @@ impl Registry {
 impl RegistryHost {
     /// Records a step for which other requests may have waited: the search for a login, or a response that needs no retry.
     pub(super) fn record_progress(&self) {
-        *lock(&self.last_progress) = Instant::now();
+        *lock(&self.run.last_progress) = Instant::now();
     }
 
     fn time_without_progress(&self) -> Duration {
         // A slow credential helper shows nothing about the registry.
-        let is_searching_login = self.logins.try_lock().is_err();
-        if is_searching_login { Duration::ZERO } else { lock(&self.last_progress).elapsed() }
+        let is_searching_login = self.run.logins.try_lock().is_err();
+        if is_searching_login { Duration::ZERO } else { lock(&self.run.last_progress).elapsed() }
     }
 }

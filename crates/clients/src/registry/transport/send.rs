@@ -174,7 +174,7 @@ impl Registry {
         path: &str,
         access: Access,
     ) -> Result<RegistryResponse, AttemptError> {
-        let mut earlier_logins = host.logins.lock().await.generation();
+        let mut earlier_logins = host.run.logins.lock().await.generation();
         loop {
             let result = self.send_with_login(host, request, path, access).await;
 
@@ -218,14 +218,14 @@ impl Registry {
 
             // The token comes after the turn, because it may expire during the wait.
             let _turn = if request.is_limited_read() {
-                Some(queues.reads.wait_for_read_turn(host.uses_http2.load(Ordering::Relaxed)).await)
+                Some(queues.reads.wait_for_read_turn(host.run.uses_http2.load(Ordering::Relaxed)).await)
             } else {
                 None
             };
             let authorization = self.authorization_header(host, path, access).await?;
             let response =
                 self.send_following_redirects(host, request, authorization.header.as_ref()).await?;
-            *lock(&host.last_answer) = Some(clock::monotonic_now());
+            *lock(&host.lasting.last_answer) = Some(clock::monotonic_now());
 
             if response.status == StatusCode::UNAUTHORIZED && !response.is_from_other_host {
                 let has_challenge = host.remember_challenge(&response.headers, path);
@@ -280,7 +280,7 @@ impl Registry {
             response.is_from_other_host = is_on_other_host;
             response.is_for_other_resource = !is_same_resource(&request.url, &url);
             if url.origin() == host.api_url.origin() {
-                host.uses_http2.store(response.version == Version::HTTP_2, Ordering::Relaxed);
+                host.run.uses_http2.store(response.version == Version::HTTP_2, Ordering::Relaxed);
             }
 
             if !needs_retry(&response) {

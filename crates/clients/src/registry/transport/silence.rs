@@ -187,7 +187,7 @@ impl Registry {
     }
 
     pub(super) fn find_last_answer_of_host(&self, repository: &Repository) -> Option<Instant> {
-        *lock(&self.host_for(repository).ok()?.last_answer)
+        *lock(&self.host_for(repository).ok()?.lasting.last_answer)
     }
 }
 

@@ -69,7 +69,7 @@ pub(super) fn list_voted_releases(
         .filter(|provenance| provenance.rejection.is_none())
         .collect();
 
-    let quorum = rule.run.quorum.get() as usize;
+    let quorum = rule.quorum_to_run.quorum.get() as usize;
     let is_withdrawn_by_digest = is_withdrawn_by_digest(policy, candidate);
     let by_release = votes.group_by(|build| (build.sequence, parse_version(build.git_ref.as_deref())));
     let releases = by_release.into_iter().filter_map(|((sequence, version), votes)| {

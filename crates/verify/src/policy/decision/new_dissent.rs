@@ -60,7 +60,7 @@ impl NewDissent<'_> {
             })
         });
         let votes = votes.map(|vote| (vote.builder.operator.as_str(), vote.statement));
-        let quorum = rules.iter().map(|rule| rule.run.quorum.get() as usize).min()?;
+        let quorum = rules.iter().map(|rule| rule.quorum_to_run.quorum.get() as usize).min()?;
         self.find_voted_build(votes, quorum, &policy.git_tags_for(repository))
     }
 

@@ -52,8 +52,9 @@ impl<'a> ReleaseFinder<'a> {
         release_quorum: NonZeroU32,
     ) -> Self {
         // `--environment` may name the environment that the policy requires anyway.
-        let raised_quorum =
-            expected.quorum.filter(|raised| !expected.purpose.is_check() || *raised > rule.run.quorum);
+        let raised_quorum = expected
+            .quorum
+            .filter(|raised| !expected.purpose.is_check() || *raised > rule.quorum_to_run.quorum);
 
         Self {
             rule,
@@ -72,7 +73,7 @@ impl<'a> ReleaseFinder<'a> {
 
         let governs_all_versions = rules.iter().any(|rule| rule.tags == TagPattern::Version);
         let version_rule = (!governs_all_versions)
-            .then(|| Arc::new(default_version_rule(&self.rule.run, &self.rule.git_tags)));
+            .then(|| Arc::new(default_version_rule(&self.rule.quorum_to_run, &self.rule.git_tags)));
 
         let build = |(group, votes)| self.build_release(group, votes, &rules, version_rule.as_ref());
         commits.iter().map(build).collect()

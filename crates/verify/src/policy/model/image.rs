@@ -61,7 +61,7 @@ pub struct ImageRule {
     pub single: bool,
     /// The quorum that an image needs to run. The strictest environment decides, unless the policy sets
     /// `verify`.
-    pub run: RequiredQuorum,
+    pub quorum_to_run: RequiredQuorum,
     /// The quorum of each environment.
     pub environments: BTreeMap<String, NonZeroU32>,
     /// The domains in which votes must differ, in addition to the operator.
@@ -274,14 +274,16 @@ impl ImageRule {
     /// needs the quorum for running the image.
     pub fn required_quorum(&self, purpose: &VerdictPurpose) -> &RequiredQuorum {
         let quorum_of_tag =
-            |tag: &Tag| self.find_tag_rule(tag).map_or(&self.run, |rule| &rule.required_quorum);
+            |tag: &Tag| self.find_tag_rule(tag).map_or(&self.quorum_to_run, |rule| &rule.required_quorum);
         match purpose {
-            VerdictPurpose::Verify | VerdictPurpose::VerifyPinned(_) => &self.run,
+            VerdictPurpose::Verify | VerdictPurpose::VerifyPinned(_) => &self.quorum_to_run,
             // The lowest quorum of all tags. Each tag is checked against its own quorum later.
             VerdictPurpose::Promote(tags) if tags.is_empty() => {
-                self.tag_rules.iter().map(|rule| &rule.required_quorum).min().unwrap_or(&self.run)
+                self.tag_rules.iter().map(|rule| &rule.required_quorum).min().unwrap_or(&self.quorum_to_run)
             }
-            VerdictPurpose::Promote(tags) => tags.iter().map(quorum_of_tag).max().unwrap_or(&self.run),
+            VerdictPurpose::Promote(tags) => {
+                tags.iter().map(quorum_of_tag).max().unwrap_or(&self.quorum_to_run)
+            }
             VerdictPurpose::Leave(tag) => quorum_of_tag(tag),
         }
     }

@@ -264,7 +264,7 @@ impl RawImageRule {
             optional,
             since,
             single: self.single,
-            run: quorum_to_run,
+            quorum_to_run,
             environments,
             distinct_by: self.distinct_by,
             agree: self.agree,

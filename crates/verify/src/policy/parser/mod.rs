@@ -455,7 +455,7 @@ mod tests {
         assert_eq!(policy.builders().len(), 2);
         assert_eq!(policy.digest(), Digest::of(sample_policy_text().as_bytes()));
         let rule = policy.find_image_rule(&"ghcr.io/acme/app".parse().unwrap()).unwrap();
-        assert_eq!(rule.run.quorum.get(), 2);
+        assert_eq!(rule.quorum_to_run.quorum.get(), 2);
         assert!(policy.find_image_rule(&"ghcr.io/acme/app2".parse().unwrap()).is_none());
         assert!(policy.find_image_rule(&"ghcr.io/acme/app/x".parse().unwrap()).is_none());
     }
@@ -477,7 +477,8 @@ mod tests {
             sample_policy_text()
         );
         let policy = parse_policy(&more).unwrap();
-        let quorum = |r: &str| policy.find_image_rule(&r.parse().unwrap()).map(|rule| rule.run.quorum.get());
+        let quorum =
+            |r: &str| policy.find_image_rule(&r.parse().unwrap()).map(|rule| rule.quorum_to_run.quorum.get());
         assert_eq!(quorum("ghcr.io/acme/app"), Some(2));
         assert_eq!(quorum("ghcr.io/acme/other"), Some(1));
         assert_eq!(quorum("ghcr.io/acme/deep/er"), Some(1));
