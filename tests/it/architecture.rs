@@ -6,6 +6,7 @@ use std::path::Path;
 
 use quorate_support::source_tree::{list_files_below, list_names};
 
+use crate::module_tree::ModuleTree;
 use crate::source_code::{is_rust, is_test_module, root};
 
 /// The layers inside a crate, which the compiler does not know: a folder, and the modules that it must not name.
@@ -78,6 +79,37 @@ fn data_flows_one_way() {
     let all: Vec<String> =
         FORBIDDEN_IMPORTS.iter().flat_map(|(folder, names)| find_violations(folder, names)).collect();
     assert!(all.is_empty(), "{}", all.join("\n"));
+}
+
+/// Whether `name` is a module for the code at `place`. A name such as `policy::plan` is the end of a path.
+fn is_module(place: &str, name: &str) -> bool {
+    let (own_crate, inner_path) = place.split_once("src/").unwrap_or((place, ""));
+    let (first, rest) = name.split_once("::").unwrap();
+
+    let (folder, ending) = match first.strip_prefix("quorate_") {
+        Some(other_crate) => (format!("crates/{other_crate}"), format!("::crate::{rest}")),
+        None if first == "super" => {
+            let sibling = Path::new("crate").join(inner_path).with_file_name(rest);
+            (own_crate.to_owned(), format!("::{}", sibling.to_str().unwrap().replace('/', "::")))
+        }
+        None => (own_crate.to_owned(), format!("::{name}")),
+    };
+    let modules = ModuleTree::read(&root().join(folder).join("src")).list_modules();
+    modules.iter().any(|module| format!("::{module}").ends_with(&ending))
+}
+
+/// After a module is renamed, a rule with its old name would always hold.
+#[test]
+fn each_forbidden_module_exists() {
+    for (place, names) in FORBIDDEN_IMPORTS {
+        for name in *names {
+            assert!(is_module(place, name), "{place}: {name}");
+        }
+    }
+
+    for name in ["crate::gone", "crate::plan", "super::plan", "policy::gone", "quorate_types::policy"] {
+        assert!(!is_module("crates/verify/src/tlog", name), "{name}");
+    }
 }
 
 #[test]
