@@ -25,10 +25,10 @@ pub(super) const VOTE_OPTIONS: &[&str] =
 pub(super) const SIGNING_HEADING: &str = "Signing services [default: of the trusted instance]";
 const RARE_HEADING: &str = "Rare options";
 
-/// The last headings of each `--help`, in their order, with the long names of their options. The options of `-h` stay at the
-/// top of the page, and an option with a heading of its own keeps it.
+/// The last headings of each `--help`, in their order, with the long names of their options. The options of `-h` stay under
+/// their headings in `-h`, and an option with a heading of its own keeps it.
 const OPTION_GROUPS: &[(&str, &[&str])] = &[
-    ("Tags", &["ref", "allow-rollback", "untag"]),
+    ("Tags", &["ref", "untag"]),
     ("Tags and annotations", &["tag", "docker-metadata", "annotation", "commit-time"]),
     ("Candidates", &["since", "newest", "share", "commit-prefix", "commit-length", "retry"]),
     ("Further requirements", &["policy-digest", "quorum", "environment", "expect-commit"]),
@@ -66,11 +66,22 @@ pub(super) struct HelpPage {
     rare_options: &'static [&'static str],
     hidden_options: &'static [&'static [&'static str]],
     policy_need: Option<PolicyNeed>,
+    own_help: Option<(&'static str, DescribeOption)>,
 }
+
+/// Replaces the help of an option.
+type DescribeOption = fn(Arg) -> Arg;
 
 impl HelpPage {
     pub(super) const fn new(path: &'static str, main_arguments: &'static [&'static str]) -> Self {
-        Self { path, main_arguments, rare_options: &[], hidden_options: &[], policy_need: None }
+        Self {
+            path,
+            main_arguments,
+            rare_options: &[],
+            hidden_options: &[],
+            policy_need: None,
+            own_help: None,
+        }
     }
 
     pub(super) const fn with_rare_options(self, rare_options: &'static [&'static str]) -> Self {
@@ -85,6 +96,11 @@ impl HelpPage {
     /// Completes the help of `--policy` with the default of this need.
     pub(super) const fn with_policy(self, need: PolicyNeed) -> Self {
         Self { policy_need: Some(need), ..self }
+    }
+
+    /// Describes an option of a shared struct for this command, in which it has another default.
+    pub(super) const fn with_own_help(self, id: &'static str, describe: DescribeOption) -> Self {
+        Self { own_help: Some((id, describe)), ..self }
     }
 }
 
@@ -152,6 +168,9 @@ fn apply_help_page(
             if arg.get_id() == "policy" { append_to_first_line(arg, &need.describe_default()) } else { arg }
         });
     }
+    if let Some((id, describe)) = page.own_help {
+        command = command.mut_args(|arg| if arg.get_id() == id { describe(arg) } else { arg });
+    }
     for id in page.rare_options {
         command = command.mut_arg(id, |arg| arg.help_heading(RARE_HEADING));
     }
@@ -204,10 +223,8 @@ fn arrange_long_pages(command: Command, global_args: &[Arg]) -> Command {
     }
 
     let command = summarise_global_options(command.mut_args(hide_regular_variable), global_args);
-    let command = command.mut_args(|arg| match arg {
-        arg if arg.is_global_set() => arg.help_heading(None).display_order(usize::MAX),
-        arg if is_in_short_help(&arg) => arg.help_heading(None),
-        arg => arg,
+    let command = command.mut_args(|arg| {
+        if arg.is_global_set() { arg.help_heading(None).display_order(usize::MAX) } else { arg }
     });
     OPTION_GROUPS.iter().fold(command, |command, (heading, names)| append_group(command, heading, names))
 }

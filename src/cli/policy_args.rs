@@ -73,8 +73,6 @@ pub(super) struct ApprovalArgs {
     #[arg(long, value_name = "NAME", env = "QUORATE_ENVIRONMENT")]
     environment: Option<String>,
     /// Accept only an image of this commit
-    ///
-    /// If the CI job of a git tag promotes that tag's candidate, the default is the commit of the job.
     #[arg(long, value_name = "COMMIT", default_value = NO_REQUIREMENT, env = "QUORATE_EXPECT_COMMIT")]
     pub(super) expect_commit: ValueOrAny<CommitHash>,
 }

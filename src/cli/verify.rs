@@ -99,7 +99,7 @@ enum VoteSourceArg {
 impl CliCommand for VerifyArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "verify",
-        &["images", "policy", "fetch_policy", "votes_from", "expect_commit", "report"],
+        &["images", "policy", "fetch_policy", "votes_from", "expect_commit", "explain_dissent", "report"],
     )
     .with_policy(PolicyNeed::Verify)];
 

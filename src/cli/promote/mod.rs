@@ -134,7 +134,7 @@ pub(super) struct PromoteArgs {
 impl CliCommand for PromoteArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "promote",
-        &["image", "tags", "policy", "quorum", "wait", "adopt", "ready", "dry_run"],
+        &["image", "tags", "policy", "quorum", "wait", "adopt", "allow_rollback", "ready", "dry_run"],
     )
     .with_rare_options(&[
         "expect_old",
@@ -147,6 +147,13 @@ impl CliCommand for PromoteArgs {
         "expect_all_tags",
         "digest_file",
     ])
+    .with_own_help("expect_commit", |arg| {
+        arg.long_help(
+            "Accept only an image of this commit\n\n\
+             If the CI job of a git tag promotes that tag's candidate, it requires the job's commit, unless you pass a commit \
+             or `any`.",
+        )
+    })
     .with_policy(PolicyNeed::Promote)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {

@@ -75,9 +75,9 @@ const USUAL_ROUND: Duration = Duration::from_mins(10);
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
-  quorate rebuild --check --network
   quorate rebuild ghcr.io/acme/app --source https://github.com/acme/app \\
       --signed-by allowed_signers --package image --print-installer >install.sh
+  quorate rebuild --check --network
   quorate rebuild --policy quorate.toml --key ../basement.key --every 10m \\
       --signed-by allowed_signers --network --build 'sh ./build-image'
   quorate rebuild --policy quorate.toml --builder basement --build-only builds
@@ -215,6 +215,15 @@ impl CliCommand for RebuildArgs {
         ],
     )
     .with_rare_options(&["build_only", "sign_only", "work", "slot", "sequence", "invocation"])
+    .with_own_help("transparency", |arg| {
+        arg.long_help(
+            "What confirms a signature [default: the level of `--policy`, or else rekor]\n\n\
+             `rekor` adds the signature to a transparency log, and `timestamp` only gets a verified time. `none` needs a key, \
+             and contacts no service. The policy must accept the level. If options name a log, the default is `rekor`.\n\n\
+             The policy of `--source` never sets the level. If it has another level and you name no service, pass this option, \
+             or `rebuild` exits with 2.",
+        )
+    })
     .with_policy(PolicyNeed::Builder)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {

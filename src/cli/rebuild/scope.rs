@@ -29,7 +29,9 @@ const USUAL_COMMIT_PREFIX: &str = "git-";
 
 #[derive(Args)]
 pub(super) struct RebuildScopeArgs {
-    /// Repositories or candidates [default: all images of the policy, except copies]
+    /// Repositories or candidates [default: all of `--policy`]
+    ///
+    /// The default leaves out copies. With only `--source`, there is no default.
     #[arg(value_name = "IMAGE", value_parser = parse_repository_or_candidate)]
     images: Vec<(Repository, Option<Reference>)>,
     /// Git repository to fetch [default: of `--policy`]

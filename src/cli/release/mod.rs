@@ -87,6 +87,12 @@ pub(super) struct ReleaseArgs {
 impl CliCommand for ReleaseArgs {
     const HELP: &[HelpPage] =
         &[HelpPage::new("release", &["candidate", "digests", "key", "wait", "adopt", "policy"])
+            .with_own_help("expect_commit", |arg| {
+                arg.hide_default_value(true).long_help(
+                    "Accept only an image of this commit, or of `any` [default: the commit of the build]\n\n\
+                     Without `--digests`, a `CANDIDATE` with a tag is checked as by `promote`.",
+                )
+            })
             .with_policy(PolicyNeed::Promote)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {

@@ -89,8 +89,9 @@ fn the_help_has_the_usual_options_first_and_the_rare_ones_last() {
     let help = help_at_80_columns("attest", &[]);
     let lines = [
         "Options:",
-        "      --result <[PLATFORM=]PATH>",
+        "      --key <FILE|env:NAME|program:PATH>",
         "Build:",
+        "      --result <[PLATFORM=]PATH>",
         "Location of votes:",
         "Trust in Sigstore:",
         "      --tuf-url <URL>",
@@ -99,6 +100,31 @@ fn the_help_has_the_usual_options_first_and_the_rare_ones_last() {
         "Examples:",
     ];
     assert_eq!(help.lines().filter(|line| lines.contains(line)).collect::<Vec<_>>(), lines);
+}
+
+/// Each option of a help page with its heading, except for the options of every command.
+fn list_headings_of_options(help: &str) -> BTreeSet<(&str, &str)> {
+    let mut heading = "";
+    let mut options = BTreeSet::new();
+    for line in help.lines().take_while(|line| *line != "Options of every command:") {
+        if line.starts_with("      --") {
+            options.extend(line.split_whitespace().next().map(|option| (heading, option)));
+        } else if line.ends_with(':') && !line.starts_with(' ') {
+            heading = line;
+        }
+    }
+    options
+}
+
+#[test]
+fn the_long_help_keeps_the_groups_of_the_short_help() {
+    for command in ["attest", "audit", "promote", "rebuild", "release"] {
+        let [short, long] = ["-h", "--help"].map(|option| stdout_of(&[command, option]));
+        let [short, long] = [&short, &long].map(|help| list_headings_of_options(help));
+
+        assert!(!short.is_empty(), "{command}");
+        assert!(short.is_subset(&long), "{command}: {:?}", short.difference(&long));
+    }
 }
 
 #[test]

@@ -98,7 +98,7 @@ codes! {
             LogMissing = "log-missing",
                 meaning: "The bundle has no transparency log entry, but the policy requires one.",
                 cause: "the vote was signed without a log",
-                fix: "attest with `--rekor-url`";
+                fix: "attest with `--transparency rekor`";
             LogTooFew = "log-too-few",
                 meaning: "The bundle has entries in fewer logs than the policy requires.",
                 cause: "signed with one log while `logs` requires more, or with two logs of one operator while `operators` \
