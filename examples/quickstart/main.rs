@@ -16,6 +16,8 @@ mod shell;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::LazyLock;
+use std::time::{SystemTime, UNIX_EPOCH};
 use std::{env, fs};
 
 use quorate_bed::image::{self, Image};
@@ -33,31 +35,49 @@ const ATTESTED: &[&str] = &["✓ attested"];
 const TABLE_HEADER: &str = "platform  ";
 const TWO_VOTES: [&str; 3] = [TABLE_HEADER, "linux/amd64  2 (2 needed)", "linux/arm64  2 (2 needed)"];
 
+/// The start of this run, in seconds since 1970.
+static START_TIME: LazyLock<u64> =
+    LazyLock::new(|| SystemTime::now().duration_since(UNIX_EPOCH).expect("the time").as_secs());
+
 /// A git tag, and the content of its images.
 struct Release {
     version: &'static str,
     commit: &'static str,
-    /// The committer time of the commit.
-    sequence: &'static str,
+    /// The age of the commit at the start of this run.
+    age_in_minutes: u64,
     content: &'static str,
 }
 
 const FIRST: Release = Release {
     version: "1.4.2",
     commit: "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392",
-    sequence: "1763700000",
+    age_in_minutes: 50,
     content: "hello",
 };
 const SECOND: Release = Release {
     version: "1.5.0",
     commit: "a83e07b41c95d26f70e8b3a4c1d59f62087e4b3c",
-    sequence: "1764300000",
+    age_in_minutes: 10,
     content: "hello again",
 };
 
 impl Release {
     fn candidate_tag(&self) -> String {
-        format!("git-{}", &self.commit[..7])
+        format!("git-v{}", self.version)
+    }
+
+    fn commit_time(&self) -> u64 {
+        *START_TIME - self.age_in_minutes * 60
+    }
+
+    /// The options for the source, the commit, its time and the git tag. In a checkout or a CI job, `quorate` finds them itself.
+    fn format_origin(&self) -> String {
+        format!(
+            "--ref v{} --sequence {} \\\n    --commit {} --source-uri {SOURCE}",
+            self.version,
+            self.commit_time(),
+            self.commit
+        )
     }
 }
 
@@ -139,27 +159,19 @@ fn create_keys(project: &Project) {
 }
 
 fn release_with_quorum(project: &Project) {
-    let Project { shell, image, .. } = project;
-    let candidate = format!("{image}:{}", FIRST.candidate_tag());
-    let promote = format!("promote {candidate}");
-
-    print_title("CI pushed an image of version 1.4.2 for each platform. One index combines them");
+    print_title(
+        "CI has built version 1.4.2. Its last job joins the platforms and votes, but one vote moves no tag",
+    );
     project.push_images(&FIRST);
-    shell.run(0, &format!("assemble {candidate}"), &[image, "linux/amd64", "linux/arm64"]);
-
-    print_title("The first builder compares its own build with these images, and votes");
-    project.attest(&FIRST, "github", BOTH_RESULTS, ATTESTED);
-
-    print_title("One vote is not enough, so no tag moves");
     let one_vote = ["✗ not promoted", TABLE_HEADER, "linux/amd64  1 (2 needed)", "linux/arm64  1 (2 needed)"];
-    shell.run(1, &promote, &one_vote);
+    project.release(&FIRST, 1, &[&["tagged git-v1.4.2"], ATTESTED, &one_vote].concat());
     assert_eq!(project.resolve_tag("latest"), None);
 
-    print_title("The second builder got the same images");
+    print_title("The second builder got the same images, and votes");
     project.attest(&FIRST, "garnix", BOTH_RESULTS, ATTESTED);
 
-    print_title("Two builders agree, so the same command moves the tags");
-    shell.run(0, &promote, &[&TWO_VOTES[..], &["✓ promoted", "✓ 1.4.2", "✓ latest"]].concat());
+    print_title("Two builders agree, so the same job moves the tags. With `--wait`, its first run does that");
+    project.release(&FIRST, 0, &[&TWO_VOTES[..], &["✓ promoted", "✓ 1.4.2", "✓ latest"]].concat());
     for tag in ["latest", FIRST.version] {
         assert_eq!(project.resolve_tag(tag), project.resolve_tag(&FIRST.candidate_tag()));
     }
@@ -168,15 +180,11 @@ fn release_with_quorum(project: &Project) {
     project.verify_latest(0, &["✓ approved", "version 1.4.2"]);
 }
 
-/// Returns the last command with its output, without notes and the hashes of the dissent.
+/// Returns the last command with its output, without notes, the time of the commit and the hashes of the dissent.
 fn release_with_dissent(project: &Project) -> String {
-    let Project { shell, image, .. } = project;
-    let candidate = format!("{image}:{}", SECOND.candidate_tag());
-
     print_title("Two builders agree on version 1.5.0. The third got another image, and signs a dissent");
     project.push_images(&SECOND);
-    shell.run(0, &format!("assemble {candidate}"), &[]);
-    project.attest(&SECOND, "github", BOTH_RESULTS, &[]);
+    project.release(&SECOND, 1, &[]);
     project.attest(&SECOND, "garnix", BOTH_RESULTS, &[]);
     project.build_image("amd64", "other content");
     project.attest(
@@ -188,7 +196,7 @@ fn release_with_dissent(project: &Project) -> String {
 
     print_title("The release stops");
     let key_lines = [&TWO_VOTES[..], &["✗ not promoted", "`latest` stays on 1.4.2"]].concat();
-    let refusal = shell.run(1, &format!("promote {candidate} --tag 1.5.0,latest"), &key_lines);
+    let refusal = project.shell.run(1, "promote 1.5.0", &key_lines);
     assert_eq!(project.resolve_tag(SECOND.version), None);
     assert_eq!(project.resolve_tag("latest"), project.resolve_tag(FIRST.version));
 
@@ -197,17 +205,26 @@ fn release_with_dissent(project: &Project) -> String {
     let latest =
         refusal.lines().find(|line| line.starts_with("`latest` stays on")).expect("`latest` is named");
     let votes: String = votes.split_inclusive('\n').filter(|line| !line.starts_with("note: ")).collect();
-    format!("{votes}…\n\n{latest}\n")
+    format!("{}…\n\n{latest}\n", remove_commit_time(&votes))
+}
+
+/// The time of the commit differs in each run.
+fn remove_commit_time(report: &str) -> String {
+    let (line_end, _) = report.split_once(" UTC").expect("the commit has a time");
+    let (before, _) = line_end.rsplit_once(" of ").expect("the time follows the commit");
+    format!("{before}{}", &report[line_end.len() + " UTC".len()..])
 }
 
 fn move_latest_by_hand(project: &Project) {
     let Project { shell, image, .. } = project;
 
     print_title("An attacker with push access moves `latest` to another image. The deploy job refuses it");
-    project.push_images(&Release { commit: "0000000", content: "malware", ..SECOND });
-    shell.run(0, &format!("assemble {image}:git-0000000"), &[]);
+    for (architecture, _) in PLATFORMS {
+        project.push_image(&project.build_image(architecture, "malware"), &format!("other-{architecture}"));
+    }
+    shell.run(0, &format!("assemble {image}:other"), &[]);
     let host = project.bed.registry.host();
-    let index = client::get_manifest(&host, project.path, "git-0000000").expect("read the index").body;
+    let index = client::get_manifest(&host, project.path, "other").expect("read the index").body;
     let status = client::put_manifest(
         &host,
         project.path,
@@ -237,14 +254,13 @@ fn restore_latest(project: &Project) {
 
 /// Creates the state in which the trial of `docs/first-release.md` begins.
 fn prepare_trial(trial: &Project) {
-    trial.push_image(&trial.build_image("amd64", "from before"), "latest");
     trial.push_images(&FIRST);
     print_title("For the trial in docs/first-release.md, paste this into a second terminal");
     println!("cd '{}'", trial.shell.folder().display());
     println!("export PATH=\"$PWD/bin:$PATH\"");
     println!("export IMAGE={}", trial.image);
     print_service_variables(trial.bed);
-    println!("export QUORATE_COMMIT={} QUORATE_SEQUENCE={}", FIRST.commit, FIRST.sequence);
+    println!("export QUORATE_COMMIT={} QUORATE_SEQUENCE={}", FIRST.commit, FIRST.commit_time());
     println!("export QUORATE_SOURCE_URI={SOURCE} QUORATE_REF=refs/tags/v{}", FIRST.version);
 }
 
@@ -318,27 +334,33 @@ impl<'a> Project<'a> {
         image
     }
 
-    fn push_image(&self, image: &Image, tag: &str) {
-        image.push(&self.bed.registry.host(), self.path, tag).expect("push an image");
+    fn push_image(&self, image: &Image, reference: &str) {
+        image.push(&self.bed.registry.host(), self.path, reference).expect("push an image");
     }
 
-    /// Does the work of the CI jobs: builds the image of each platform, and pushes it.
+    /// Does the work of the CI jobs: builds the image of each platform, pushes it, and saves its digest.
     fn push_images(&self, release: &Release) {
+        fs::create_dir_all(self.shell.folder().join("digests")).expect("a folder for the digests");
         for (architecture, _) in PLATFORMS {
             let image = self.build_image(architecture, release.content);
-            self.push_image(&image, &format!("{}-{architecture}", release.candidate_tag()));
+            self.push_image(&image, &image.manifest_digest);
+            self.shell.write_file(&format!("digests/{architecture}"), &image.manifest_digest);
         }
     }
 
-    /// Votes with the current build results. In a checkout or a CI job, `attest` finds the source, the commit, its time
-    /// and the git tag itself.
+    /// The last job of the builder `github`, after [`Self::push_images`].
+    fn release(&self, release: &Release, exit_code: i32, key_lines: &[&str]) {
+        let command = format!("release --digests digests --key github.key {}", release.format_origin());
+        self.shell.run(exit_code, &command, key_lines);
+    }
+
+    /// Votes with the current build results.
     fn attest(&self, release: &Release, builder: &str, options: &str, key_lines: &[&str]) {
-        let Release { version, commit, sequence, .. } = release;
         let command = format!(
-            "attest {}:{} --key {builder}.key \\\n    {options} --ref v{version} --sequence {sequence} \\\n    \
-             --commit {commit} --source-uri {SOURCE}",
+            "attest {}:{} --key {builder}.key \\\n    {options} {}",
             self.image,
-            release.candidate_tag()
+            release.candidate_tag(),
+            release.format_origin()
         );
         self.shell.run(0, &command, key_lines);
     }

@@ -168,22 +168,22 @@ fn the_front_page_lists_each_page_once() {
 #[test]
 fn the_figures_in_the_readme_are_measured() {
     let (readme, benchmarks) = (read(README), read(BENCHMARKS));
-    let nix_image = "push releases of 120 MB in 100 layers";
+    let layered_image = "push releases of 120 MB in 100 layers";
     let release = "a whole release: assemble, 2 platforms × 2 votes, 3 tags, verify";
     // Each figure with its table, and a part of the name of its row. Other tools compete with the same work, if they have it.
     for (what, table, work) in [
         ("a whole release: assemble, 4 votes, 3 tags, verify", release, ""),
         ("that release, with the policy fetched from git", release, ", fetching the policy |"),
-        ("push a Nix-built image, 120 MB in 100 layers", nix_image, ", first push |"),
+        ("push an image of 120 MB in 100 layers", layered_image, ", first push |"),
         (
             "push its next release, with the [layer cache](docs/reference/images.md#the-layer-cache)",
-            nix_image,
+            layered_image,
             ", one layer changed |",
         ),
         ("assemble 2 platforms", "assemble, 2 platforms", ""),
         ("assemble 8 platforms", "assemble, 8 platforms", ""),
         ("verify 2 platforms with 2 votes each", "verify, 2 platforms × 2 votes, by digest", ""),
-        ("promote to 3 tags", "3 absent tags on a release, 2 platforms × 2 votes", ""),
+        ("promote to 3 new tags", "3 absent tags on a release, 2 platforms × 2 votes", ""),
     ] {
         let (_, table) =
             benchmarks.split_once(&format!("\n| {table} |")).unwrap_or_else(|| panic!("{table}"));

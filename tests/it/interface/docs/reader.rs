@@ -83,7 +83,7 @@ impl Reader {
     pub(super) fn after_trial() -> Self {
         let mut reader = Self::start();
         reader.push_results("git-5f1c2d9", "hello");
-        reader.push_unvoted_latest();
+        reader.save_digests("digests", "git-5f1c2d9");
 
         // The quickstart prints these variables for the trial.
         let services = reader.environment.clone();
@@ -93,7 +93,9 @@ impl Reader {
             ("QUORATE_REF", "refs/tags/v1.4.2"),
             ("QUORATE_SOURCE_URI", "git+https://github.com/acme/app"),
         ]);
-        assert_eq!(reader.follow(&read(FIRST_RELEASE)), 10);
+        assert_eq!(reader.follow(&read(FIRST_RELEASE)), 7);
+        // Some pages call the candidate after its commit.
+        reader.prepare("quorate assemble ghcr.io/acme/app:git-5f1c2d9");
         reader.environment = services;
 
         reader.prepare("cp *.key ..");
@@ -175,6 +177,15 @@ impl Reader {
             image
                 .push(&self.bed.registry.host(), "acme/app", &format!("{candidate}-{architecture}"))
                 .unwrap();
+        }
+    }
+
+    /// Does the last step of each build job: writes the digest of its pushed image into a folder.
+    pub(super) fn save_digests(&self, folder: &str, candidate: &str) {
+        for (architecture, _) in PLATFORMS {
+            self.prepare(&format!(
+                "mkdir -p {folder}\nquorate resolve ghcr.io/acme/app:{candidate}-{architecture} >{folder}/{architecture}"
+            ));
         }
     }
 

@@ -102,27 +102,36 @@ fn release_nix_images(page: &str, is_github_job: bool) -> usize {
     if is_github_job {
         reader.enter_github_job(&commit, "refs/tags/v1.4.2");
     }
-    reader.prepare("git checkout v1.4.2 && mkdir ../digests");
+    reader.prepare("git checkout v1.4.2");
     for architecture in ["amd64", "arm64"] {
         let (result, image) = nix2container_image(architecture);
         fs::write(reader.folder.join(format!("result-{architecture}")), result).unwrap();
         let tag = format!("git-v1.4.2-{architecture}");
         image.push(&reader.bed.registry.host(), "acme/app", &tag).unwrap();
-        reader.prepare(&format!("quorate resolve ghcr.io/acme/app:{tag} >../digests/{architecture}"));
     }
+    reader.save_digests("../digests", "git-v1.4.2");
 
-    let (votes, release) = split_page(page, "**The release job**");
-    let mut commands = reader.follow(&votes);
-    // The page's `rebuild` needs Nix, so `nix_matrix` of `tests/peers` runs it.
+    // This vote would arrive while `release` waits. The page's `rebuild` needs Nix, so `nix_matrix` of `tests/peers` runs it.
+    reader.prepare("quorate assemble ghcr.io/acme/app:git-v1.4.2 --digests ../digests");
     reader.prepare(
         "quorate attest ghcr.io/acme/app:git-v1.4.2 --builder basement --key ../basement.key \
          --result result-amd64 --result result-arm64",
     );
-    commands += reader.follow(&release);
+    reader.follow(&read(page))
+}
 
-    let table_of_votes = blocks(&votes, "text").remove(0);
-    assert!(reader.last_output.contains(&table_of_votes), "{}", reader.last_output);
-    commands
+#[test]
+fn the_commands_of_the_readme_for_a_bad_day_work() {
+    let reader = Reader::after_releases(&["1.4.2", "1.5.0"]);
+    let table = chapter(README, "On a bad day");
+    let commands: Vec<&str> = table.split('`').filter(|code| code.starts_with("quorate ")).collect();
+    assert!(commands.len() >= 5, "{commands:?}");
+
+    for command in commands {
+        // The policy of this project calls its second builder `garnix`.
+        reader.prepare(&command.replace("basement", "garnix"));
+        reader.prepare("git checkout quorate.toml");
+    }
 }
 
 /// The trial only adds a third builder.
