@@ -1,11 +1,11 @@
 //! The branch from which a promotion has its policy, and its last answer.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use quorate_system::clock;
 use quorate_system::policy_source::FetchedCommit;
+use tokio::sync::Mutex;
 
 /// The branch from which a promotion has its policy.
 pub(crate) struct FollowedBranch<'a> {
