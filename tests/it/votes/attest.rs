@@ -873,7 +873,7 @@ fn an_unreadable_timestamp_leads_to_the_documentation() {
     let run = env.attest(&release, "github", AMD64.1, &["--tsa-url", &stranger.url()]).exits(3);
     run.shows(snapbox::str![[r#"
 --- stderr
-error: the new signature does not verify (timestamp-invalid): invalid RFC 3161 timestamp: TSA timestamp verification failed: Failed to verify timestamp signature: CMS signer does not match any trusted TSA certificate
+error: the new signature does not verify (timestamp-invalid): invalid RFC 3161 timestamp: TSA timestamp verification failed: invalid timestamp signature: CMS signer does not match any trusted TSA certificate
 
 hint: the trusted root must name the timestamp authority, with a certificate that has not expired. The authority must sign with ECDSA P-256 or P-384
 --- exit code 3
