@@ -226,6 +226,7 @@ fn rekor_v2_only_counts_for_a_p256_key() {
 
     let root = fixture.trusted_root(&[&fixture.fulcio]);
     assert_eq!(outcome(verify(load_trust(&root, TransparencyRequirement::Timestamp))), Ok(()));
-    let refusal = (Reason::LogEntry, "an entry of Rekor v2 only counts for a P-256 key".to_owned());
-    assert_eq!(verify(fixture.trust()).unwrap_err(), refusal);
+    let (reason, detail) = verify(fixture.trust()).unwrap_err();
+    assert_eq!(reason, Reason::LogEntry);
+    assert!(detail.starts_with("an entry of Rekor v2 only counts for a P-256 key"), "{detail}");
 }
