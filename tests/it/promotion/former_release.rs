@@ -66,8 +66,9 @@ fn a_version_tag_shows_a_newer_release_whose_votes_are_lost() {
         assert!(!refused.stderr.contains("--adopt"), "{}", refused.stderr);
         assert_eq!(env.tag_digest("latest"), Some(lost.digest));
 
-        let withdrawal = env.quorate(&["policy", "withdraw", &image]).exits(0).stdout;
-        env.add_rules(&withdrawal);
+        let withdraw =
+            refused.stderr.split_once("To give it up, run `").unwrap().1.split('`').next().unwrap();
+        assert!(env.example_command(withdraw).status().unwrap().success(), "{withdraw}");
         env.promote(&fix, &[]).exits(0);
         assert_eq!(env.tag_digest("latest"), Some(fix.digest));
     }

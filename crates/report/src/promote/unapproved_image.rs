@@ -6,6 +6,7 @@ use quorate_types::hint::Hint;
 use quorate_types::oci::{Digest, Tag};
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
+use quorate_verify::policy::decision::withdrawn_images::SafeWithdrawal;
 use quorate_verify::policy::plan::CurrentTag;
 use quorate_verify::policy::plan::adoption::{AdoptAdvice, ReleaseSign};
 use quorate_verify::policy::plan::former_release::suggest_repair;
@@ -178,8 +179,12 @@ impl PromoteReport {
                 let reference = self.verdict.repository.at_digest(image.digest);
                 let Remedy { command, .. } =
                     Remedy::withdrawal("", withdrawal, &reference, &self.user_options);
+                let give_up = match withdrawal {
+                    SafeWithdrawal::Images => format!("run `{command}`, and merge its change of the policy"),
+                    SafeWithdrawal::Index(_) => format!("add the output of `{command}` to the policy"),
+                };
                 remind_of_changed_policy(&format!(
-                    "to get {name} approved, {repair}. To give it up, add the output of `{command}` to the policy"
+                    "to get {name} approved, {repair}. To give it up, {give_up}"
                 ))
             }
         }
