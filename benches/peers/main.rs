@@ -14,6 +14,7 @@
 mod releases;
 mod sample;
 mod table;
+mod usual_promotion;
 mod version;
 mod whole_release;
 mod workload;
@@ -28,6 +29,7 @@ use quorate_support::peers::clients::{ASSEMBLERS, ImageLocation, RegistryTool};
 use quorate_support::peers::{Peer, Peers};
 use releases::{measure_promotions, measure_pushes, measure_release_tables, measure_votes};
 use table::{FiguresBySetting, Row, Table};
+use usual_promotion::measure_usual_promotion;
 use whole_release::{PolicyPlace, PushedImages, ReleaseSteps, measure_whole_release};
 use workload::{Figures, NetworkSetting, ReferrersApi, Workload};
 
@@ -444,15 +446,28 @@ impl Bench {
         if !self.is_selected("promote") {
             return;
         }
-        let tags = |run: usize| ["0", "1", "2"].map(|end| format!("{run}.0.{end}"));
-        let mut rows = vec![self.quorate_row("quorate", |workload, run| {
-            workload.project.command(&["promote", &workload.release, "--tag", &tags(run).join(",")])
-        })];
-        let peers = [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Buildx, Peer::Skopeo];
-        rows.extend(self.peer_rows(&peers, &|workload, client, run| {
-            client.tag_commands(&workload.release, &tags(run).each_ref().map(String::as_str))
-        }));
-        self.print_table("3 absent tags on a release, 2 platforms × 2 votes", rows);
+        let ours = |name: &str, with_tags: bool| {
+            let promote = |workload: &Workload, release: &str, tags: &[&str]| {
+                let mut command = workload.project.command(&["promote", release]);
+                command.args(with_tags.then(|| format!("--tag={}", tags.join(","))));
+                vec![command]
+            };
+            (
+                name.to_owned(),
+                Some(self.measure_each_workload(|model| measure_usual_promotion(model, promote))),
+            )
+        };
+        let mut rows = vec![ours("quorate", false), ours("quorate --tag", true)];
+        for peer in [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Buildx, Peer::Skopeo] {
+            let figures = self.peers.path_of(peer).map(|program| {
+                let promote = |workload: &Workload, release: &str, tags: &[&str]| {
+                    workload.client(peer, program).tag_commands(release, tags)
+                };
+                self.measure_each_workload(|model| measure_usual_promotion(model, promote))
+            });
+            rows.push((peer.name().to_owned(), figures));
+        }
+        self.print_table("a usual promotion: 1 new tag and 3 that move, 2 platforms × 2 votes", rows);
     }
 
     fn list(&mut self) {

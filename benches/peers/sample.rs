@@ -108,7 +108,9 @@ fn write_image_json(nix2container: &Path, folder: &Path, release: usize, paths: 
     let closure: Vec<_> = paths.iter().map(|path| json!({"path": path, "references": []})).collect();
     fs::write(folder.join("closure.json"), json!(closure).to_string()).unwrap();
     fs::write(folder.join("config.json"), "{}").unwrap();
-    let (image, max_layers) = (format!("{release}.json"), NIX_LAYERS.to_string());
+    // `push` only reads the paths of the store that contains the JSON.
+    let image = format!("nix/store/{release:032}-image.json");
+    let max_layers = NIX_LAYERS.to_string();
     for arguments in [
         &["layers-from-reproducible-storepaths", "layers.json", "closure.json", "--max-layers", &max_layers]
             [..],

@@ -188,28 +188,41 @@ impl Workload {
     pub(crate) fn start_with_releases(&self, versions: &[String]) -> Self {
         let workload = self.start_another(ReferrersApi::Present);
         let project = &workload.project;
-        workload.registry.set_latency(Duration::ZERO);
 
-        for version in versions {
-            let builds = ARCHITECTURES.map(|(architecture, system)| {
-                let build = BuiltImage::new(&project.path(""), architecture, version);
-                workload.push(&build.image, architecture);
-                (system, build)
-            });
-            let candidate = format!("{}:git-v{}", project.repository(), version.replace('.', "-"));
-            let sources: Vec<_> = workload.sources(builds.len()).map(|(_, source)| source).collect();
-            project.run(0, &["assemble", &candidate, &sources[0], &sources[1]]);
-
-            for (system, build) in &builds {
-                for builder in BUILDERS {
-                    project.attest(0, &candidate, builder, system, build, &[]);
+        workload.without_latency(|| {
+            for version in versions {
+                let (release, builds) = workload.assemble_version(version);
+                for (system, build) in &builds {
+                    for builder in BUILDERS {
+                        project.attest(0, &release, builder, system, build, &[]);
+                    }
                 }
+                project.run(0, &["promote", &release, "--tag", version]);
             }
-            project.run(0, &["promote", &candidate, "--tag", version]);
-        }
-
-        workload.registry.set_latency(workload.options.latency);
+        });
         workload
+    }
+
+    /// Prepares a measurement, with a registry that answers at once.
+    pub(crate) fn without_latency<T>(&self, prepare: impl FnOnce() -> T) -> T {
+        self.registry.set_latency(Duration::ZERO);
+        let prepared = prepare();
+        self.registry.set_latency(self.options.latency);
+        prepared
+    }
+
+    /// Pushes and assembles the candidate of a version. Returns its reference by digest, and the build for each system.
+    pub(crate) fn assemble_version(&self, version: &str) -> (String, [(&'static str, BuiltImage); 2]) {
+        let builds = ARCHITECTURES.map(|(architecture, system)| {
+            let build = BuiltImage::new(&self.project.path(""), architecture, version);
+            self.push(&build.image, architecture);
+            (system, build)
+        });
+        let repository = self.project.repository();
+        let candidate = format!("{repository}:git-v{}", version.replace('.', "-"));
+        let sources: Vec<_> = self.sources(builds.len()).map(|(_, source)| source).collect();
+        let report = self.project.run_json(0, &["assemble", &candidate, &sources[0], &sources[1]]);
+        (format!("{repository}@{}", report["image"]["digest"].as_str().unwrap()), builds)
     }
 
     /// Assembles and attests the release, and attaches its pack.
