@@ -1,9 +1,8 @@
 //! quorate beside other clients, on one registry and in one run: `cargo bench --bench peers`.
 //!
 //! The registries are those of `tests/bed`, behind bearer tokens; they count requests, connections
-//! and depth. Each run starts with no token and writes a tag that is absent, or to a registry that
-//! is empty. Peers are found as by the tests in `tests/peers`; what is absent is named. Needs bash,
-//! and GNU time for the memory.
+//! and depth. Each run starts with no token. Peers are found as by the tests in `tests/peers`; what is
+//! absent is named. Needs bash, and GNU time for the memory.
 //!
 //! `-- NAME…` makes only the tables whose names begin so, `-- --once` makes one run of each, and
 //! `-- --write benches/results.md` writes the tables there.

@@ -169,11 +169,12 @@ fn the_front_page_lists_each_page_once() {
 fn the_figures_in_the_readme_are_measured() {
     let (readme, benchmarks) = (read(README), read(BENCHMARKS));
     let layered_image = "push releases of 120 MB in 100 layers";
-    let release = "a whole release: assemble, 2 platforms × 2 votes, 3 tags, verify";
+    let release = "a merge job and verify, with the referrers API";
+    let promotion = "a usual promotion: 1 new tag and 3 that move, 2 platforms × 2 votes";
     // Each figure with its table, and a part of the name of its row. Other tools compete with the same work, if they have it.
     for (what, table, work) in [
-        ("a whole release: assemble, 4 votes, 3 tags, verify", release, ""),
-        ("that release, with the policy fetched from git", release, ", fetching the policy |"),
+        ("`release`, then `verify`, after the second builder has voted", release, ""),
+        ("that job, with the policy fetched from git", release, ", fetching the policy |"),
         ("push an image of 120 MB in 100 layers", layered_image, ", first push |"),
         (
             "push its next release, with the [layer cache](docs/reference/images.md#the-layer-cache)",
@@ -183,7 +184,7 @@ fn the_figures_in_the_readme_are_measured() {
         ("assemble 2 platforms", "assemble, 2 platforms", ""),
         ("assemble 8 platforms", "assemble, 8 platforms", ""),
         ("verify 2 platforms with 2 votes each", "verify, 2 platforms × 2 votes, by digest", ""),
-        ("promote to 3 new tags", "3 absent tags on a release, 2 platforms × 2 votes", ""),
+        ("promote: create 1 tag, and move 3", promotion, ""),
     ] {
         let (_, table) =
             benchmarks.split_once(&format!("\n| {table} |")).unwrap_or_else(|| panic!("{table}"));
