@@ -373,7 +373,12 @@ fn an_interrupt_after_the_read_back_leaves_a_complete_release() {
     let gate = Gate::default();
     env.bed.registry.add_fault(gate.fault().path("tags/list").skip(1));
 
-    let mut child = spawn_quorate(&env, &["promote", &release.reference, "-o", "json"]);
+    let arguments = ["promote", &release.reference, "--journal", "journal.jsonl", "-o", "json"];
+    let mut child = spawn_quorate(&env, &arguments);
+    // The list is requested during the read-back, so only the journal shows the end of that.
+    wait_until("the read-back", || {
+        fs::read_to_string(env.path("journal.jsonl")).is_ok_and(|steps| steps.contains(r#""written""#))
+    });
     interrupt_at(&gate, &mut child);
     assert_eq!(ProgramOutput::wait_for(child).exits(0).json()["outcome"], "moved");
     assert_eq!(env.tag_digest("latest"), Some(release.digest));
