@@ -194,7 +194,7 @@ fn require_counted_release(tools: &Path) {
     wait_for_message(&mut waiting, "waiting: ");
     let data = call_data(&env, &late);
     let differs = "sha256-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
-    env.attest(&late, "basement", AMD64.1, &["--nar-hash", differs]).exits(0);
+    env.attest(&late, "basement", AMD64.1, &["--nar-hash", differs, "--record-dissent"]).exits(0);
     chain.send_transaction(Some(&address), &data).unwrap();
     chain.mine_until_safe();
     quorate_support::ProgramOutput::wait_for(waiting).exits(1);
