@@ -1,6 +1,7 @@
 //! Runs a program that only sees some files of this machine, and can only write to some folders.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, lchown};
@@ -36,7 +37,7 @@ pub(crate) struct MachineView<'a> {
 }
 
 impl MachineView<'_> {
-    pub(crate) fn to_command(&self, program: &str) -> Command {
+    pub(crate) fn to_command(&self, program: impl AsRef<OsStr>) -> Command {
         // If a folder cannot be prepared, the program names it in its error.
         for folder in &self.writable {
             let _ = fs::create_dir_all(folder).and_then(|()| give_to_user_of_view(folder));
@@ -138,7 +139,10 @@ pub(crate) fn give_to_user_of_view(top: &Path) -> io::Result<()> {
 }
 
 /// A program that sees the whole machine with one more mount. This isolates nothing.
-pub(crate) fn command_with_mount(program: &str, BindMount { files, place }: &BindMount) -> Command {
+pub(crate) fn command_with_mount(
+    program: impl AsRef<OsStr>,
+    BindMount { files, place }: &BindMount,
+) -> Command {
     let mut view = command_with_umask("bwrap");
     view.args(["--dev-bind", "/", "/", "--die-with-parent"]);
 

@@ -1,7 +1,8 @@
 //! Runs the programs of a build. Each one ends with all its children when the step that waits for it ends.
 
+use std::ffi::OsStr;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 use quorate_system::open_files::inherited_limit;
@@ -33,10 +34,10 @@ pub(crate) const NETWORK_VARIABLES: [&str; 8] = [
 ///
 /// It gets the limit of open files that `quorate` has inherited, because programs that use `select` can fail with a
 /// higher limit.
-pub(crate) fn command_with_umask(program: &str) -> Command {
+pub(crate) fn command_with_umask(program: impl AsRef<OsStr>) -> Command {
     let restore_limit = inherited_limit().map_or_default(|limit| format!("ulimit -Sn {limit} && "));
     let mut command = new_command("/bin/sh");
-    command.args(["-c", &format!("{restore_limit}{UMASK_SCRIPT}"), program]);
+    command.args(["-c", &format!("{restore_limit}{UMASK_SCRIPT}")]).arg(program);
     command
 }
 
@@ -121,7 +122,8 @@ fn program_error(command: &Command) -> Error {
 
 /// The program of a [`command_with_umask`].
 fn program_name(command: &Command) -> String {
-    command.as_std().get_args().nth(2).unwrap_or_default().display().to_string()
+    let program = command.as_std().get_args().nth(2).unwrap_or_default();
+    Path::new(program).file_name().unwrap_or_default().display().to_string()
 }
 
 #[cfg(test)]

@@ -21,9 +21,9 @@ build) case $4 in /nix/store/*) { read -r checkout; read -r installable; } <"$no
 esac
 RESULT=${XDG_CACHE_HOME%/cache}/root/nix/store/image
 mkdir -p "${RESULT%/*}"; rm -f "$RESULT"; ln -sf /nix/store/image "$last""#;
-/// Runs the program that bubblewrap would run.
-pub(crate) const FAKE_BWRAP: &str =
-    r#"until case $1 in nix | nix-store | cp) ;; *) false ;; esac; do shift; done; exec "$@""#;
+/// Runs the program that bubblewrap would run. The paths of Nix also stand among the mounts, which end with `--remount-ro`.
+pub(crate) const FAKE_BWRAP: &str = r#"case " $* " in *" --remount-ro "*) until test "$1" = --remount-ro; do shift; done ;; esac
+until case $1 in */bin/nix | *nix-store | cp) ;; *) false ;; esac; do shift; done; exec "$@""#;
 /// Copies the image from the checkout, and then runs the file `hook` if there is one.
 pub(super) const FAKE_BUILD: &str = r#"echo "$4" >>"$HOME/builds.log"
 cp "$(echo "$4" | cut -d. -f3).tar" "$RESULT"

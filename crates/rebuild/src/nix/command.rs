@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use quorate_system::process::keep_only_variables;
 use tokio::process::Command;
 
-use crate::programs::{NETWORK_VARIABLES, command_with_umask};
+use crate::programs::{NETWORK_VARIABLES, command_with_umask, find_program};
 
 pub(super) const FEATURE_OPTIONS: [&str; 2] = ["--extra-experimental-features", "nix-command flakes"];
 
@@ -15,9 +15,15 @@ pub(super) fn store_directory() -> PathBuf {
     named.map_or_else(|| PathBuf::from("/nix/store"), PathBuf::from)
 }
 
+/// The file of a program of Nix. A search on `PATH` skips a file that cannot start in the sandbox. It could then find an older
+/// Nix, whose version was not checked.
+pub(super) fn locate_nix_program(name: &str) -> PathBuf {
+    find_program(name).unwrap_or_else(|| name.into())
+}
+
 /// The program `nix`, with the settings of the machine, for a command that reads no flake and no store.
 pub(super) fn nix_command_without_store() -> Command {
-    let mut nix = without_secrets(command_with_umask("nix"));
+    let mut nix = without_secrets(command_with_umask(locate_nix_program("nix")));
     nix.args(FEATURE_OPTIONS);
     nix
 }

@@ -11,7 +11,9 @@ use quorate_types::oci::NixSystem;
 use tokio::sync::OnceCell;
 
 use super::changed_paths::{is_unchecked, mark_as_unchecked, remove_store_if_changed};
-use super::command::{FEATURE_OPTIONS, nix_command_without_store, store_directory, without_secrets};
+use super::command::{
+    FEATURE_OPTIONS, locate_nix_program, nix_command_without_store, store_directory, without_secrets,
+};
 use super::flake_build::{FlakeBuild, PreparedCheckout};
 use super::flake_image::collect_image;
 use super::folder::NixFolder;
@@ -79,10 +81,8 @@ impl FlakeRecipe {
             secrets: &sandbox.secrets,
             ..MachineView::default()
         };
-        let Err(error) =
-            run_for_text(without_secrets(view.to_command("nix")).args(FEATURE_OPTIONS).arg("--version"))
-                .await
-        else {
+        let mut nix = without_secrets(view.to_command(locate_nix_program("nix")));
+        let Err(error) = run_for_text(nix.args(FEATURE_OPTIONS).arg("--version")).await else {
             return Ok(());
         };
 

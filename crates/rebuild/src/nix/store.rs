@@ -5,6 +5,7 @@
 //! machine's store through a daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
@@ -16,7 +17,9 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 use super::AllowedCaches;
-use super::command::{FEATURE_OPTIONS, store_directory, use_cache_folder, without_secrets};
+use super::command::{
+    FEATURE_OPTIONS, locate_nix_program, store_directory, use_cache_folder, without_secrets,
+};
 use super::folder::NixFolder;
 use super::installation::{NixInstallation, find_daemon_socket};
 use super::needed_files::list_files_of_nix;
@@ -123,7 +126,7 @@ impl NixStore<'_> {
     ///
     /// Nix evaluates a flake outside of its sandbox. Each program that reads the store also runs like this, because a flake may
     /// have written anything there.
-    pub(super) fn isolated_command(&self, program: &str) -> Command {
+    pub(super) fn isolated_command(&self, program: impl AsRef<OsStr>) -> Command {
         without_secrets(match self.sandbox {
             Some(sandbox) => self.to_view(sandbox).to_command(program),
             None if self.is_mounted => command_with_mount(program, &self.to_mount()),
@@ -160,7 +163,7 @@ impl NixStore<'_> {
 
     /// The program `nix` with a subcommand, which may evaluate a flake.
     pub(super) fn nix_command(&self, arguments: &[&str]) -> Command {
-        let mut nix = self.isolated_command("nix");
+        let mut nix = self.isolated_command(locate_nix_program("nix"));
         self.add_settings(nix.args(FEATURE_OPTIONS).args(arguments));
         if self.is_mounted {
             nix.args(["--option", "store", &format_store_uri(&self.folder.store_root(), &store_directory())]);
@@ -175,7 +178,8 @@ impl NixStore<'_> {
 
     /// The program `nix-store` with an operation.
     pub(super) fn nix_store_command(&self, arguments: &[&str]) -> Command {
-        let mut nix_store = Self { is_mounted: false, ..self.clone() }.isolated_command("nix-store");
+        let mut nix_store =
+            Self { is_mounted: false, ..self.clone() }.isolated_command(locate_nix_program("nix-store"));
         self.add_settings(nix_store.args(arguments));
         nix_store
     }

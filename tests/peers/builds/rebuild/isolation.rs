@@ -43,6 +43,9 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("rebuild_isolation::a_private_input_uses_the_login_of_git", needs, |_| {
             private_git_input();
         }),
+        peers.trial("rebuild_isolation::the_sandbox_runs_no_other_nix_than_the_checked_one", needs, |_| {
+            nix_with_hidden_files();
+        }),
     ];
     trials.push(peers.trial(
         "rebuild_isolation::a_flake_sees_another_repository_only_with_mount",
@@ -102,6 +105,22 @@ fn other_repository() {
 
     project.rebuild(&[]).exits(3).notes("`--mount PATH`");
     project.rebuild(&["--mount", &format!("{},{other}", find_folder_of_nix().display())]).exits(0);
+}
+
+/// The first Nix on `PATH` needs a file that the sandbox hides. The next one could be too old for a vote.
+fn nix_with_hidden_files() {
+    let project = FlakeProject::new();
+    project.write_flake(r#"app = image "echo code >program";"#);
+    let commit = project.release("v1.0.0");
+    project.run_shell(
+        r#"nix=$(command -v nix); mkdir opt; cp /bin/sh opt
+        printf '#!%s\nexec %s "$@"\n' "$PWD/opt/sh" "$nix" >bin/nix; chmod +x bin/nix"#,
+    );
+
+    project.rebuild(&[]).exits(2).fails_with("Nix does not start in the sandbox").notes("`--mount PATH`");
+    assert!(!project.upstream.is_approved(&commit));
+    project.rebuild(&["--mount", &format!("{},opt", find_folder_of_nix().display())]).exits(0);
+    assert!(project.upstream.is_approved(&commit));
 }
 
 /// The real ssh reads its settings, and a shell then serves the repository. So no server is contacted.
