@@ -107,11 +107,10 @@ async fn run_to_end(
     let output = run.stream_output(consume).await;
     let output = output.map_err(|error| program_error(command).caused_by(format!("it {error}")))?;
 
-    if output.status.code() == Some(EXIT_CODE_NOT_FOUND) {
-        return Err(Error::invalid_request(format!(
-            "`{}` is not installed, or not on PATH",
-            program_name(command)
-        )));
+    // bubblewrap also passes on this code from a program in the sandbox.
+    let name = program_name(command);
+    if output.status.code() == Some(EXIT_CODE_NOT_FOUND) && find_program(&name).is_none() {
+        return Err(Error::invalid_request(format!("`{name}` is not installed, or not on PATH")));
     }
     Ok(output.into())
 }

@@ -9,6 +9,7 @@ use std::path::Path;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, RegistryOptions};
+use quorate_support::flake_project::find_folder_of_nix;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::source_tree::list_manual_pages;
 use quorate_support::{AMD64, ARM64, GITHUB_ISSUER, ProgramOutput, insert_rules};
@@ -447,6 +448,8 @@ fn check_flake([act, nix, _]: [&Path; 3]) {
     let mut project = PrintedProject::new(act);
     let variables = super::ci_builder::install_nix(&mut project.checkout, nix);
     project.checkout.environment.extend(variables);
+    // The libraries of a runner's Nix are in `/nix`, which the sandbox shows. Those of the test's Nix are not.
+    project.checkout.environment.push(("QUORATE_MOUNT", find_folder_of_nix().display().to_string()));
     project.write("flake.nix", &super::ci_builder::format_flake("./builds"));
 
     let (page, text) = PULL_REQUEST_JOB;

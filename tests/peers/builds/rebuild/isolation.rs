@@ -43,9 +43,6 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("rebuild_isolation::a_private_input_uses_the_login_of_git", needs, |_| {
             private_git_input();
         }),
-        peers.trial("rebuild_isolation::the_sandbox_runs_no_other_nix_than_the_checked_one", needs, |_| {
-            nix_with_hidden_files();
-        }),
     ];
     trials.push(peers.trial(
         "rebuild_isolation::a_flake_sees_another_repository_only_with_mount",
@@ -59,6 +56,8 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     ] {
         let name = format!("rebuild_{group}::an_evaluation_only_writes_to_its_own_folders");
         trials.push(account.trial(peers, &name, needs, |account, _| writes_of_nix(account)));
+        let name = format!("rebuild_{group}::the_sandbox_runs_no_other_nix_than_the_checked_one");
+        trials.push(account.trial(peers, &name, needs, |account, _| nix_with_hidden_files(account)));
     }
     for account in [TestAccount::Root, TestAccount::UserWithoutIds] {
         let name = "rebuild_account::each_mode_builds_a_flake";
@@ -108,18 +107,20 @@ fn other_repository() {
 }
 
 /// The first Nix on `PATH` needs a file that the sandbox hides. The next one could be too old for a vote.
-fn nix_with_hidden_files() {
+fn nix_with_hidden_files(account: TestAccount) {
     let project = FlakeProject::new();
     project.write_flake(r#"app = image "echo code >program";"#);
     let commit = project.release("v1.0.0");
     project.run_shell(
         r#"nix=$(command -v nix); mkdir opt; cp /bin/sh opt
-        printf '#!%s\nexec %s "$@"\n' "$PWD/opt/sh" "$nix" >bin/nix; chmod +x bin/nix"#,
+        printf '#!%s\nexec %s "$@"\n' "$PWD/opt/sh" "$nix" >bin/nix; chmod +x bin/nix; chmod a+w machine/steps"#,
     );
+    let rebuild = |options: &[&str]| account.run(&project.upstream, &mut project.rebuild_command(options));
 
-    project.rebuild(&[]).exits(2).fails_with("Nix does not start in the sandbox").notes("`--mount PATH`");
+    let refused = rebuild(&[]).exits(2).fails_with("Nix does not start in the sandbox");
+    refused.notes("bin/nix: No such file").notes("`--mount PATH`");
     assert!(!project.upstream.is_approved(&commit));
-    project.rebuild(&["--mount", &format!("{},opt", find_folder_of_nix().display())]).exits(0);
+    rebuild(&["--mount", &format!("{},opt", find_folder_of_nix().display())]).exits(0);
     assert!(project.upstream.is_approved(&commit));
 }
 
